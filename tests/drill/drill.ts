@@ -4,7 +4,7 @@ import { randomInt } from "node:crypto";
 import { Command, InvalidArgumentError, Option } from "commander";
 
 import { median } from "../performance/figures";
-import { knownFaultsIn, surprisesIn } from "./expected-failures";
+import { knownFaultsIn, unexpectedResults } from "./expected-failures";
 import { runPlan } from "./run-plan";
 import {
   randomPlan,
@@ -125,7 +125,7 @@ function wholeNumber(text: string): number {
 
 function printCell(cell: Cell): void {
   const { topology, event, slowest, afterRepair, lost, findings } = cell;
-  const unexpected = surprisesIn(cell);
+  const unexpected = unexpectedResults(cell);
   let verdict = findings.length > 0 ? "expected failure" : "ok";
   if (unexpected.length > 0) verdict = "FAILED";
   printRow(

@@ -7,7 +7,7 @@ import { untilLeaderMissed } from "../harness/two-sites";
 import { WORKS_WITHIN_MS } from "./application/application";
 import { logToJournal } from "./application/progress";
 import { newestBackup, untilBackedUp } from "./backups";
-import { keptRevisionIn, namesOf } from "./installation/installation";
+import { parseKeptRevision, namesOf } from "./installation/installation";
 import { ROUTE_PORT } from "./installation/services";
 import { busiestLink } from "./installation/traffic";
 import type { Machine, Unit } from "./installation/unit";
@@ -27,7 +27,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
 
   async pause(scenario) {
     const victim = await chooseVictim(scenario);
-    scenario.failure?.clients.excuseClientOf(victim);
+    scenario.failure?.clients.ignoreClientOn(victim);
     await freeze(scenario, scenario.installation.unitsOn([victim]), () => checkServesWithout(scenario, victim));
   },
 
@@ -43,7 +43,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
           const unready = voters.filter((_, index) => !areReady[index]);
           return unready.length === 1 && (voters.length === 2 || unready[0] === victim) && unready[0];
         });
-        scenario.failure?.clients.excuseClientOf(loser);
+        scenario.failure?.clients.ignoreClientOn(loser);
         await checkServesWithout(scenario, loser);
       },
       repair: () => scenario.network.heal(),
@@ -67,7 +67,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
 
   async "silent-gateway"(scenario) {
     const { unit } = await busiestLink(scenario.installation, "kv-gateway");
-    scenario.failure?.clients.excuseClientOf(unit.machine);
+    scenario.failure?.clients.ignoreClientOn(unit.machine);
     await freeze(scenario, [unit]);
   },
 
@@ -197,7 +197,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     const downAt = performance.now();
     const { id, revision } = await newestBackup(installation);
     await installation.restore(id);
-    application.ledger.announce({ goneAt: downAt, keptRevision: revision });
+    application.ledger.announce({ downAt, keptRevision: revision });
   },
 
   async switch(scenario) {
@@ -227,7 +227,7 @@ async function chooseVictim({ installation, prng }: Scenario): Promise<Machine> 
 
 async function loseOneMachine(scenario: Scenario, how: "crash" | "destroy"): Promise<void> {
   const victim = await chooseVictim(scenario);
-  scenario.failure?.clients.excuseClientOf(victim);
+  scenario.failure?.clients.ignoreClientOn(victim);
   await endure(scenario, {
     cause: () => scenario.installation[how]([victim]),
     meanwhile: () => checkServesWithout(scenario, victim),
@@ -262,7 +262,7 @@ function freezeInMember(
   meanwhile: () => Promise<void>,
 ): Promise<void> {
   const member = scenario.installation.unitsOn([victim], "member")[0]!;
-  scenario.failure?.clients.excuseClientOf(victim);
+  scenario.failure?.clients.ignoreClientOn(victim);
   return endure(scenario, {
     cause: () => member.pauseOnly(which),
     meanwhile,
@@ -328,10 +328,10 @@ async function recoverAt(scenario: Scenario, survivor: Machine): Promise<number>
   const { installation, application } = scenario;
   const downAt = performance.now();
   for (const unit of installation.unitsOn([survivor])) if (unit.service !== "backup-agent") unit.start();
-  const keptRevision = keptRevisionIn(
+  const keptRevision = parseKeptRevision(
     await installation.recover(survivor, await checkOutageIsReported(scenario, survivor)),
   );
-  application.ledger.announce({ goneAt: downAt, keptRevision });
+  application.ledger.announce({ downAt, keptRevision });
   await check(scenario, "health", () =>
     installation.operator.untilDoctor(
       survivor.name,
@@ -375,7 +375,7 @@ async function failOver(scenario: Scenario): Promise<void> {
   const downAt = performance.now();
   await untilLeaderMissed(installation.operator, standby.name);
   const output = await installation.command(standby, "site", "failover", "--yes");
-  application.ledger.announce({ goneAt: downAt, keptRevision: keptRevisionIn(output) });
+  application.ledger.announce({ downAt, keptRevision: parseKeptRevision(output) });
   installation.votingSite = standby.site;
   await checkApplicationWorks(scenario);
   installation.boot(installation.standbys);

@@ -23,7 +23,7 @@ export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
 ];
 
 /** Returns the findings that no expected failure explains. If there are none, it returns the expected failures that did not occur. */
-export function surprisesIn(cell: Cell, list = EXPECTED_FAILURES): string[] {
+export function unexpectedResults(cell: Cell, list = EXPECTED_FAILURES): string[] {
   const expected = entriesFor(cell, list);
   const unexplained = cell.findings.filter(
     (finding) => !expected.some(({ findings }) => findings.test(finding)),

@@ -7,7 +7,7 @@ import type { Readable } from "node:stream";
 
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
 import { temporaryDirectory } from "../harness/temporary-directory";
-import { surprisesIn } from "./expected-failures";
+import { unexpectedResults } from "./expected-failures";
 import type { Cell, Plan } from "./table";
 
 /**
@@ -60,7 +60,7 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<string[]
   createInterface({ input: child.stdio[3] as Readable }).on("line", (line) => {
     const cell = JSON.parse(line) as Cell;
     eventsDone += 1;
-    unexpected.push(...surprisesIn(cell).map((text) => `${cell.topology} ${cell.event}: ${text}`));
+    unexpected.push(...unexpectedResults(cell).map((text) => `${cell.topology} ${cell.event}: ${text}`));
     options.onCell(cell);
   });
   await once(child, "close");

@@ -4,8 +4,8 @@ import { Ledger } from "./application/ledger";
 import { Deliveries, Part, Progress, type Call } from "./application/progress";
 import { longestWait, PROMPT_MS, waitAfterFault } from "./application/waits";
 import { checkEqual, type Contents } from "./contents";
-import { surprisesIn, type ExpectedFailure } from "./expected-failures";
-import { keptRevisionIn } from "./installation/installation";
+import { unexpectedResults, type ExpectedFailure } from "./expected-failures";
+import { parseKeptRevision } from "./installation/installation";
 import { randomPlan, eventsOf, TOPOLOGIES, type Cell } from "./table";
 import { brokenInvariants, judgeSingleFailure, judgeWaits } from "./verdict";
 
@@ -20,7 +20,7 @@ describe("the ledger", () => {
     ledger.add({ key: "late job", calledAt: 4, returnedAt: 6 });
     ledger.add({ key: "late put", calledAt: 6, returnedAt: 7, revision: 11 });
     ledger.add({ key: "put to the new cluster", calledAt: 20, returnedAt: 21, revision: 1000 });
-    ledger.announce({ keptRevision: keptRevisionIn(output), goneAt: 10 });
+    ledger.announce({ keptRevision: parseKeptRevision(output), downAt: 10 });
     return ledger;
   }
 
@@ -71,13 +71,13 @@ describe("an expected failure", () => {
     ({ topology: "members", event, findings }) as unknown as Cell;
 
   it("hides only its own findings in its own cells", () => {
-    expect(surprisesIn(cell(["stalled: a", "loss: b"]), [entry])).toEqual(["loss: b"]);
-    expect(surprisesIn(cell(["stalled: a"], "crash"), [entry])).toEqual(["stalled: a"]);
+    expect(unexpectedResults(cell(["stalled: a", "loss: b"]), [entry])).toEqual(["loss: b"]);
+    expect(unexpectedResults(cell(["stalled: a"], "crash"), [entry])).toEqual(["stalled: a"]);
   });
 
   it("must occur, unless it depends on chance", () => {
-    expect(surprisesIn(cell([]), [entry])).toEqual([expect.stringContaining("did not occur")]);
-    expect(surprisesIn(cell([]), [{ ...entry, dependsOn: "timing" }])).toEqual([]);
+    expect(unexpectedResults(cell([]), [entry])).toEqual([expect.stringContaining("did not occur")]);
+    expect(unexpectedResults(cell([]), [{ ...entry, dependsOn: "timing" }])).toEqual([]);
   });
 });
 

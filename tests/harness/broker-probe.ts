@@ -41,7 +41,7 @@ export class BrokerProbe implements AsyncDisposable {
     for (const attempt of attempts) this.#try(attempt);
     await this.connection.flush(); // the broker reports a denial before it answers this
     await new Promise((resolve) => setImmediate(resolve)); // ... and the client reports it some turns of the event loop later
-    return attempts.map(textOf).filter((text) => this.#denied.has(text));
+    return attempts.map(describeAttempt).filter((text) => this.#denied.has(text));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -66,13 +66,13 @@ export class BrokerProbe implements AsyncDisposable {
       // A member's NATS proxy adds this prefix to the subjects that it wants the broker to refuse.
       const subject = context.subject.replace(/^not-your-inbox\./, "");
       this.#denied.add(
-        textOf(operation === "publish" ? { operation, subject } : { operation: "subscribe", subject, queue }),
+        describeAttempt(operation === "publish" ? { operation, subject } : { operation: "subscribe", subject, queue }),
       );
     }
   }
 }
 
-export function textOf(attempt: Attempt): string {
+export function describeAttempt(attempt: Attempt): string {
   const { operation, subject } = attempt;
   return operation === "publish" ? `publish ${subject}` : `subscribe ${subject} in queue ${attempt.queue}`;
 }

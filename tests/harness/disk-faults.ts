@@ -73,13 +73,13 @@ export function lieAboutSyncs(dataDir: string): void {
 
 /** Starts recording syncs for `syncsDone`. */
 export function startRecordingSyncs(dataDir: string): void {
-  rmSync(join(recordOf(dataDir), "syncs"), { force: true });
+  rmSync(join(faultsDirectoryOf(dataDir), "syncs"), { force: true });
   setFlag(dataDir, recordSyncsOffset, 1);
 }
 
 /** The syncs since `startRecordingSyncs`, in order, such as `fdatasync raft/000004.log`. */
 export function syncsDone(dataDir: string): string[] {
-  const path = join(recordOf(dataDir), "syncs");
+  const path = join(faultsDirectoryOf(dataDir), "syncs");
   return existsSync(path) ? readFileSync(path, "utf8").split("\n").slice(0, -1) : [];
 }
 
@@ -100,7 +100,7 @@ export function faultsDone(dataDir: string): number {
 }
 
 /** The directory in which the library stores its data about a disk. */
-export function recordOf(dataDir: string): string {
+export function faultsDirectoryOf(dataDir: string): string {
   const path = canonical(dataDir);
   return join(`${dirname(path)}-faults`, basename(path));
 }
@@ -164,7 +164,7 @@ function int32(value: number): Buffer {
 
 /** Creates the files if needed, because a fault may be set before the first process uses the disk. */
 function withControl<T>(dataDir: string, use: (file: number) => T): T {
-  const faultsDirectory = recordOf(dataDir);
+  const faultsDirectory = faultsDirectoryOf(dataDir);
   mkdirSync(faultsDirectory, { recursive: true });
   const path = join(faultsDirectory, "control");
   const isNew = !existsSync(path);

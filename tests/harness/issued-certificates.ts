@@ -39,7 +39,7 @@ export class IssuedCertificates {
   }
 
   /** The path of a member's file, such as `server.crt`. */
-  ofMember(name: string, file: string): string {
+  memberFile(name: string, file: string): string {
     return join(this.directory, "certs", "members", name, file);
   }
 

@@ -43,7 +43,7 @@ export function listenersOf(pid: number): readonly Listener[] {
  * Returns a test of whether a process, or one of its present descendants, has a TCP socket with a local port. Only for Linux and IPv4.
  * The kernel needs many milliseconds to list all sockets, so the test doesn't block: links in this process must go on meanwhile.
  */
-export function portUseOf(pid: number): (port: number) => Promise<boolean> {
+export function portOwnershipTest(pid: number): (port: number) => Promise<boolean> {
   const owners = processTree(pid);
   return async (port) => {
     const ending = `:${port.toString(16).toUpperCase().padStart(4, "0")}`;
@@ -62,7 +62,7 @@ export function portUseOf(pid: number): (port: number) => Promise<boolean> {
  * @param enter The command that enters the network of these addresses.
  * @returns For each address what it gave: `key by PROTOCOL`, `metrics`, and `broker` if a broker took the connection.
  */
-export async function gainsOfOutsider(
+export async function probeWithoutCredentials(
   addresses: readonly string[],
   { cluster, key, value }: Readonly<Record<"cluster" | "key" | "value", string>>,
   enter: readonly string[] = [],

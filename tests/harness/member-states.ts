@@ -73,7 +73,7 @@ export async function leaderOf(cluster: AddressedCluster, withinMs: number): Pro
  *
  * @throws {NotInTimeError} The member doesn't answer or doesn't catch up.
  */
-export async function memberAt(
+export async function waitForAppliedIndex(
   cluster: AddressedCluster,
   name: string,
   appliedIndex: number,

@@ -13,7 +13,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 
-import { recordOf } from "./disk-faults";
+import { faultsDirectoryOf } from "./disk-faults";
 
 export interface PowerLoss {
   /**
@@ -32,14 +32,14 @@ export interface PowerLoss {
  * @returns The number of lost bytes and names.
  */
 export function losePower(dataDir: string, loss: PowerLoss = {}): { bytes: number; names: number } {
-  const faultsDirectory = recordOf(dataDir);
+  const faultsDirectory = faultsDirectoryOf(dataDir);
   const before = inventory(dataDir);
   const tornTails =
     loss.random === undefined ? new Map<string, Buffer>() : randomTornTails(faultsDirectory, before, loss.random);
   const root = idOf(faultsDirectory, dataDir);
   for (const name of readdirSync(dataDir)) rmSync(join(dataDir, name), { recursive: true });
   if (root !== undefined) restore(faultsDirectory, root, dataDir, tornTails);
-  takeForDurable(dataDir);
+  markAllDurable(dataDir);
   const after = inventory(dataDir);
   const bytesIn = (files: ReadonlyMap<string, number>): number =>
     [...files.values()].reduce((a, b) => a + b, 0);
@@ -50,8 +50,8 @@ export function losePower(dataDir: string, loss: PowerLoss = {}): { bytes: numbe
 }
 
 /** Restarts the record of a disk: all its current data count as durable. */
-export function takeForDurable(dataDir: string): void {
-  const faultsDirectory = recordOf(dataDir);
+export function markAllDurable(dataDir: string): void {
+  const faultsDirectory = faultsDirectoryOf(dataDir);
   for (const part of ["live", "files", "folders", "frozen"]) {
     rmSync(join(faultsDirectory, part), { recursive: true, force: true });
     mkdirSync(join(faultsDirectory, part), { recursive: true });

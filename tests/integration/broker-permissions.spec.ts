@@ -11,7 +11,7 @@ import {
   SAMPLE_QUEUES,
   SUBJECT_SAMPLES,
 } from "../../libs/wire/testing/subject-samples";
-import { BrokerProbe, PLAIN, textOf, type Attempt } from "../harness/broker-probe";
+import { BrokerProbe, PLAIN, describeAttempt, type Attempt } from "../harness/broker-probe";
 import { run, succeed } from "../harness/child-process";
 import { runNscScript } from "../harness/nsc-stand-in";
 import { nodeExecutable, serviceMain } from "../harness/repository";
@@ -151,7 +151,7 @@ describe("a broker with the users of quorate broker-config", () => {
     const attempts = attemptsOf(role, login);
     const denied = await user.denied(attempts.map(([attempt]) => attempt));
     expect(denied).toEqual(
-      attempts.filter(([, isAllowed]) => !isAllowed).map(([attempt]) => textOf(attempt)),
+      attempts.filter(([, isAllowed]) => !isAllowed).map(([attempt]) => describeAttempt(attempt)),
     );
     expect(attempts.filter(([, isAllowed]) => isAllowed).length).toBeGreaterThan(0);
     await expectNothingWide(user);
@@ -164,7 +164,7 @@ describe("a broker with the users of quorate broker-config", () => {
     );
     const denied = await nobody.denied(attempts.map(([attempt]) => attempt));
     expect(denied).toEqual(
-      attempts.filter(([, isAllowed]) => !isAllowed).map(([attempt]) => textOf(attempt)),
+      attempts.filter(([, isAllowed]) => !isAllowed).map(([attempt]) => describeAttempt(attempt)),
     );
     const inboxes: Attempt[] = ["_INBOX.x.r.0", "quorate.c.inbox.OTHER.x.r.0"].map((subject) => {
       return { operation: "subscribe", subject, queue: PLAIN };
@@ -176,6 +176,6 @@ describe("a broker with the users of quorate broker-config", () => {
     const wide = WIDE.flatMap((subject): Attempt[] =>
       [PLAIN, ...SAMPLE_QUEUES].map((queue) => ({ operation: "subscribe", subject, queue })),
     );
-    expect(await user.denied(wide)).toEqual(wide.map(textOf));
+    expect(await user.denied(wide)).toEqual(wide.map(describeAttempt));
   }
 });

@@ -5,7 +5,7 @@ import type { RequestResult, Transport } from "@quorate/transport";
 import {
   fetchBrokerInfo,
   brokerAccess,
-  loginOf,
+  inboxTokenForKey,
   NatsTransport,
   newBrokerCredentials,
   type BrokerSettings,
@@ -87,7 +87,7 @@ const withPassword = (name: string, pass: string): User =>
 
 function withKey(): User {
   const { seed, publicKey } = newBrokerCredentials();
-  return userOf(seed, loginOf(publicKey), `nkey: ${publicKey}`);
+  return userOf(seed, inboxTokenForKey(publicKey), `nkey: ${publicKey}`);
 }
 
 it.each([
@@ -135,7 +135,7 @@ it("an expired JWT is named, and a late renewal in a Kubernetes volume is used",
   await start(config);
   expect(await failure()).toMatch(/the JWT in .*secret expired at 2/);
   mount("2", creds);
-  expect(await respondedAt()).toBe(loginOf(publicKey));
+  expect(await respondedAt()).toBe(inboxTokenForKey(publicKey));
 });
 
 it("a denied subject makes the connection try a renewed JWT", async () => {

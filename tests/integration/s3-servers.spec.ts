@@ -11,7 +11,7 @@ import {
 import {
   BackupRepository,
   chainTo,
-  clustersIn,
+  listClusterNames,
   mergeBackups,
   openBlobStore,
   planMerge,
@@ -21,7 +21,7 @@ import {
 import { contentOf, describeBlobStore, streamOfChunks } from "../../libs/backup/testing/blob-store.contract";
 import { useAwsEnvironment } from "../../libs/backup/testing/aws-environment";
 import { PART_BYTES, S3BlobStore } from "../../libs/backup/src/blobs/s3-blob-store";
-import { endOf, headOf } from "../../libs/backup/testing/sample-backups";
+import { sampleEnd, sampleHead } from "../../libs/backup/testing/sample-backups";
 import { SampleStream } from "../../libs/backup/testing/sample-stream";
 import { startTroubledProxy } from "../../libs/backup/testing/troubled-proxy";
 import { findProgram } from "../harness/etcd-server";
@@ -75,7 +75,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
     const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
     const chunk = Buffer.alloc(1_000_000, "abcdefghijk");
     const chunks = Array.from({ length: 18 }, () => chunk);
-    await repository.write(headOf(), streamOfChunks(...chunks), () => endOf());
+    await repository.write(sampleHead(), streamOfChunks(...chunks), () => sampleEnd());
     const { manifests, problems } = await repository.list();
     expect([manifests.length, problems]).toEqual([1, []]);
     let read = 0;
@@ -108,7 +108,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
     );
     expect(manifests.map((one) => one.stream!.pieces)).toEqual([1, 60, 1, 1, 1]);
     expect(await stream.restore(chainTo(manifests, "newest"))).toBe(stream.state.index);
-    expect(await clustersIn(store)).toEqual(["north"]);
+    expect(await listClusterNames(store)).toEqual(["north"]);
   }, 120_000);
 
   // Only MinIO is tried with Object Lock.
@@ -128,7 +128,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
       await using store = await openBlobStore(addressOf("here", "locked").href);
       const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
       const chunks = Array.from({ length: 18 }, () => randomBytes(1_000_000));
-      const manifest = await repository.write(headOf(), streamOfChunks(...chunks), () => endOf());
+      const manifest = await repository.write(sampleHead(), streamOfChunks(...chunks), () => sampleEnd());
       await repository.verify(manifest);
       expect(manifest.data.bytes).toBeGreaterThan(PART_BYTES);
     });

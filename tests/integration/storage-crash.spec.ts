@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import type { LogIndex, MemberId } from "@quorate/raft";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { spawn } from "node:child_process";
@@ -66,7 +66,7 @@ describe("A log whose process is killed", () => {
       const entries = log.read(1 as LogIndex, last.index, Number.MAX_SAFE_INTEGER);
       expect(entries.length).toBe(last.index);
       for (const { term, index, data } of entries) {
-        expect(textOf(data).replace(/\.+$/, "")).toBe(`${term}/${index}`);
+        expect(decodeUtf8(data).replace(/\.+$/, "")).toBe(`${term}/${index}`);
       }
     }
   }, 60_000);

@@ -1,4 +1,4 @@
-import { systemClock, textOf, utf8 } from "@quorate/base";
+import { systemClock, decodeUtf8, utf8 } from "@quorate/base";
 import { freePort, startNatsServer, type NatsServer, type NatsServerOptions } from "@quorate/testing";
 import { type RequestResult, type Transport, type TransportStatus } from "@quorate/transport";
 import { NatsTransport, type NatsTransportOptions, type TransportNotice } from "@quorate/transport-nats";
@@ -52,7 +52,7 @@ describe("the transport on NATS", () => {
       await connect(server, { onNotice: (notice) => notices.push(notice) }),
     ];
     const heard: string[] = [];
-    receiver.subscribe("planted", ({ payload }) => heard.push(textOf(payload)));
+    receiver.subscribe("planted", ({ payload }) => heard.push(decodeUtf8(payload)));
     await receiver.flush();
     sender.publish("a 0\r\n\r\nPUB planted 2\r\nhi\r\nPUB b", utf8("x"));
     sender.publish("planted", utf8("honest"));
@@ -69,8 +69,8 @@ describe("the transport on NATS", () => {
       const texts: string[] = [];
       const marker = Promise.withResolvers<void>();
       receiver.subscribe("outage.texts", ({ payload }) => {
-        texts.push(textOf(payload));
-        if (textOf(payload) === "after") marker.resolve();
+        texts.push(decodeUtf8(payload));
+        if (decodeUtf8(payload) === "after") marker.resolve();
       });
       receiver.subscribe("outage.silent", () => {});
       await receiver.flush();
@@ -296,7 +296,7 @@ describe("the transport on NATS", () => {
       const otherPort = await freePort();
       const said: string[] = [];
       const listener = await connect(leaving, { servers: [leaving.url] });
-      listener.subscribe("last.words", ({ payload }) => void said.push(textOf(payload)));
+      listener.subscribe("last.words", ({ payload }) => void said.push(decodeUtf8(payload)));
       const moved = Promise.withResolvers<void>();
       const transport: Transport = await connect(leaving, {
         servers: [leaving.url, `nats://127.0.0.1:${otherPort}`],
@@ -312,7 +312,7 @@ describe("the transport on NATS", () => {
       await moved.promise;
       const there = await connect(other);
       const heard = Promise.withResolvers<string>();
-      there.subscribe("new.words", ({ payload }) => heard.resolve(textOf(payload)));
+      there.subscribe("new.words", ({ payload }) => heard.resolve(decodeUtf8(payload)));
       await there.flush();
       transport.publish("new.words", utf8("here"));
       expect(await heard.promise).toBe("here");

@@ -1,7 +1,7 @@
 /** Measures the memory of an agent's start and of a restore, in targets with some days of continuous backup. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { backupId, BackupRepository, clustersIn, openBlobStore, type Manifest } from "@quorate/backup";
+import { backupId, BackupRepository, listClusterNames, openBlobStore, type Manifest } from "@quorate/backup";
 
 import { succeed } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
@@ -50,7 +50,7 @@ async function main(): Promise<void> {
   const quorate = ["--import", PRINT_PEAK, serviceMain("quorate")];
   await succeed(nodeExecutable, [...quorate, "backup", "now", "--data-dir", dataDir, "--target", target]);
   await using store = await openBlobStore(target);
-  const [cluster] = await clustersIn(store);
+  const [cluster] = await listClusterNames(store);
   const repository = new BackupRepository({ cluster: cluster!, key: undefined }, { store });
   const real = (await repository.list()).manifests[0]!;
 

@@ -57,7 +57,7 @@ class Bench {
   }
 
   async changedBytes(): Promise<number> {
-    return bytesOf(chainTo(await this.backups(), "newest").chain.slice(1));
+    return totalSize(chainTo(await this.backups(), "newest").chain.slice(1));
   }
 
   /** The traffic is fast from the start. The peak is likely when pieces, a large merge and a verification meet. */
@@ -83,7 +83,7 @@ class Bench {
     this.note("worst RPO during the verifications, s", worstRpoSeconds(load.acknowledged, proxy).toFixed(2));
     const [base, ...changes] = chainTo(await this.backups(), "newest").chain as [Manifest, ...Manifest[]];
     this.note("verifications", `${verifications()}`);
-    this.note("full backup, changes", `${mb(base.rowBytes)}, ${mb(bytesOf(changes))}`);
+    this.note("full backup, changes", `${mb(base.rowBytes)}, ${mb(totalSize(changes))}`);
     this.note("largest merged backup", mb(Math.max(...changes.map(({ rowBytes }) => rowBytes))));
   }
 
@@ -246,7 +246,7 @@ function mb(bytes: number): string {
   return `${(bytes / 1e6).toFixed(0)} MB`;
 }
 
-function bytesOf(backups: readonly Manifest[]): number {
+function totalSize(backups: readonly Manifest[]): number {
   return backups.reduce((sum, { rowBytes }) => sum + rowBytes, 0);
 }
 

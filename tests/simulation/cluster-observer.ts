@@ -1,4 +1,4 @@
-import { crc32, textOf, utf8 } from "@quorate/base";
+import { crc32, decodeUtf8, utf8 } from "@quorate/base";
 import type { Event, Revision } from "@quorate/mvcc";
 import type { MemberId } from "@quorate/raft";
 import type { AppliedPosition } from "@quorate/state-machine";
@@ -90,7 +90,7 @@ export class ClusterObserver {
     this.commits.applied(member, index);
     if (revision > this.#revision) {
       const added = [...events((this.#revision + 1) as Revision)];
-      if (member.isFull && added.some(({ kind, kv }) => kind === "put" && !this.isInMargin(textOf(kv.key))))
+      if (member.isFull && added.some(({ kind, kv }) => kind === "put" && !this.isInMargin(decodeUtf8(kv.key))))
         throw new HistoryViolation(`a put succeeded at revision ${revision} during NOSPACE`);
       this.events.push(...added);
       this.#revision = revision;

@@ -1,7 +1,7 @@
-import { hexOf } from "@quorate/base";
+import { bytesToHex } from "@quorate/base";
 import {
-  KeptInHistory,
-  keptInLatest,
+  RetainedHistoryFilter,
+  retainedLatestVersion,
   type Revision,
   type StoredVersion,
   UnreadValue,
@@ -116,14 +116,14 @@ function supersededRows({ store, stateMachine }: AppliedState): number {
 function unneededValues({ store, stateMachine }: AppliedState): number {
   const { compactRevision } = stateMachine.position;
   const needed = new Set<string>();
-  const retained = new KeptInHistory();
+  const retained = new RetainedHistoryFilter();
   const need = (versions: readonly StoredVersion[]): void => {
     for (const { value } of versions)
-      if (value instanceof UnreadValue && value.column === "event") needed.add(hexOf(value.rowKey));
+      if (value instanceof UnreadValue && value.column === "event") needed.add(bytesToHex(value.rowKey));
   };
   using latest = store.scan("latest", new Uint8Array(0), undefined);
   for (let row = latest.next(); row !== undefined; row = latest.next()) {
-    const version = keptInLatest(row.key, row.value, compactRevision);
+    const version = retainedLatestVersion(row.key, row.value, compactRevision);
     if (version !== undefined) need([version]);
   }
   using history = store.scan("history", new Uint8Array(0), undefined);
@@ -132,7 +132,7 @@ function unneededValues({ store, stateMachine }: AppliedState): number {
   let count = 0;
   using events = store.scan("event", new Uint8Array(0), undefined);
   for (let row = events.next(); row !== undefined; row = events.next())
-    if (valueBefore(row.key, row.value, compactRevision) !== undefined && !needed.has(hexOf(row.key)))
+    if (valueBefore(row.key, row.value, compactRevision) !== undefined && !needed.has(bytesToHex(row.key)))
       count += 1;
   return count;
 }

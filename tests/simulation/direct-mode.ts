@@ -2,7 +2,7 @@ import { randomPick } from "@quorate/base";
 import type { MemoryNetworkOptions } from "../../libs/transport/testing/memory-network";
 import type { NetworkFaults } from "../../libs/transport/testing/network-faults";
 import { hasOneReceiver, isReplySubject } from "@quorate/wire";
-import { streamOf } from "./streams";
+import { randomStream } from "./streams";
 
 /** Whether the processes of a run have direct connections, and whether these break all the time. */
 export type DirectMode = "off" | "on" | "breaking";
@@ -11,8 +11,8 @@ export type DirectMode = "off" | "on" | "breaking";
 const MESSAGES_PER_BREAK = 200;
 
 /** Picks the mode of a seed at random. */
-export function directModeOf(seed: number): DirectMode {
-  return randomPick<DirectMode>(streamOf(seed, "direct"), ["off", "on", "breaking"]);
+export function randomDirectMode(seed: number): DirectMode {
+  return randomPick<DirectMode>(randomStream(seed, "direct"), ["off", "on", "breaking"]);
 }
 
 export function directOptions(mode: DirectMode): Pick<MemoryNetworkOptions, "direct"> {

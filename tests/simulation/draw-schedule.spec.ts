@@ -1,5 +1,5 @@
 import { RANDOM_FAULT_KINDS, generateSchedule } from "./draw-schedule";
-import { streamOf } from "./streams";
+import { randomStream } from "./streams";
 
 const OPTIONS = {
   endMs: 12_000,
@@ -42,7 +42,7 @@ describe("a drawn schedule", () => {
 
 describe("the random streams of a seed", () => {
   it("differ by name, and are the same in each run", () => {
-    const first = (seed: number, name: string) => streamOf(seed, name).next();
+    const first = (seed: number, name: string) => randomStream(seed, name).next();
     expect(first(1, "a")).toBe(first(1, "a"));
     expect(new Set([first(1, "a"), first(1, "b"), first(2, "a"), first(2, "b")]).size).toBe(4);
   });

@@ -10,7 +10,7 @@ import {
 } from "./schedule";
 import { generateDataLossScenario, generateWitnessFaults, type WITNESS_FAULTS } from "./draw-witness-faults";
 import { OPERATOR_ACTIONS } from "./simulated-operator";
-import { streamOf } from "./streams";
+import { randomStream } from "./streams";
 import { generateScenario } from "./scenarios";
 
 export interface ScheduleOptions {
@@ -110,13 +110,13 @@ const FREQUENT_FAULT_KINDS: readonly RandomFaultKind[] = ["crash", "crash", "cra
 /** Generates all events of a seed: the kinds of faults, their times, targets and lengths, and the operators' actions. */
 export function generateSchedule(seed: number, options: ScheduleOptions): Schedule {
   const { hasWitness = false, losesLogs, endMs } = options;
-  const dataLossScenario = hasWitness && losesLogs ? generateDataLossScenario(streamOf(seed, "damage"), endMs) : undefined;
+  const dataLossScenario = hasWitness && losesLogs ? generateDataLossScenario(randomStream(seed, "damage"), endMs) : undefined;
   const items: ScheduleItem[] = [
-    ...(dataLossScenario ?? generateScenario(seed, options) ?? generateFaults(streamOf(seed, "faults"), options)),
-    ...generateOperations(streamOf(seed, "operations"), options),
-    ...(hasWitness && dataLossScenario === undefined ? generateWitnessFaults(streamOf(seed, "witness"), endMs) : []),
+    ...(dataLossScenario ?? generateScenario(seed, options) ?? generateFaults(randomStream(seed, "faults"), options)),
+    ...generateOperations(randomStream(seed, "operations"), options),
+    ...(hasWitness && dataLossScenario === undefined ? generateWitnessFaults(randomStream(seed, "witness"), endMs) : []),
   ];
-  items.push(...generateUpsets(streamOf(seed, "upsets"), items, options));
+  items.push(...generateUpsets(randomStream(seed, "upsets"), items, options));
   return items.sort((left, right) => left.atMs - right.atMs);
 }
 

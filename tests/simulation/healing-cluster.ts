@@ -1,5 +1,5 @@
 import type { RequestedRole } from "@quorate/lifecycle";
-import { seededPrng, textOf, utf8, VirtualTime, type Prng } from "@quorate/base";
+import { seededPrng, decodeUtf8, utf8, VirtualTime, type Prng } from "@quorate/base";
 import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { Configuration, MemberId } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
@@ -170,7 +170,7 @@ export class HealingCluster {
     this.#gateway.read({ kind: "range", bytes }, (outcome) => {
       if (outcome.kind !== "ok") return;
       for (const { key } of etcdserverpb.RangeResponse.decode(outcome.bytes).kvs)
-        missing.delete(textOf(key!));
+        missing.delete(decodeUtf8(key!));
     });
     await this.pass(3000);
     if (this.#acknowledged.size === 0 || missing.size > 0)

@@ -6,7 +6,7 @@ import type { Operation } from "../consistency/checkers/history";
 import type { RecordedLease } from "../consistency/checkers/leases";
 import { HistoryViolation } from "../consistency/checkers/violation";
 import { encodeStoreRequest } from "../consistency/workloads/store-messages";
-import { outcomeOf } from "./simulated-client";
+import { toHistoryOutcome } from "./simulated-client";
 import type { SimulatedGateway } from "./simulated-gateway";
 
 /**
@@ -83,7 +83,7 @@ export class LeaseHolder {
     lease.keys.push(key);
     gateway.write({ kind: "put", bytes: encodeStoreRequest(request).bytes }, (outcome) => {
       operation.returnedAt = time.now();
-      operation.outcome = outcomeOf(request, outcome);
+      operation.outcome = toHistoryOutcome(request, outcome);
       if (outcome.kind === "failed" && outcome.failure.code === "lease-not-found") {
         this.#checkMayHaveExpired(lease, "a key could not be attached to a lease that has time left");
         return this.start();

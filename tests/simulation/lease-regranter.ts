@@ -6,7 +6,7 @@ import type { Operation, PutStep } from "../consistency/checkers/history";
 import type { RecordedLease } from "../consistency/checkers/leases";
 import { HistoryViolation } from "../consistency/checkers/violation";
 import { encodeStoreRequest } from "../consistency/workloads/store-messages";
-import { outcomeOf } from "./simulated-client";
+import { toHistoryOutcome } from "./simulated-client";
 import type { SimulatedGateway } from "./simulated-gateway";
 
 const TTL_SECONDS = 2;
@@ -101,7 +101,7 @@ export class LeaseRegranter {
     this.operations.push(operation);
     gateway.write({ kind: "put", bytes: encodeStoreRequest(request).bytes }, (outcome) => {
       operation.returnedAt = time.now();
-      operation.outcome = outcomeOf(request, outcome);
+      operation.outcome = toHistoryOutcome(request, outcome);
       if (outcome.kind === "ok") return done();
       const lease = this.leases.at(-1)!;
       const isGone = outcome.failure.code === "lease-not-found";

@@ -62,7 +62,7 @@ export const SOMETIMES = Object.keys(SEEDS_BY_RARE_STATE) as readonly RareState[
 export const SOMETIMES_WITH_WITNESS = Object.keys(SEEDS_BY_WITNESS_RARE_STATE) as readonly RareState[];
 
 /** @returns The number of seeds of which at least one must reach the state. */
-export function seedsFor(state: RareState): number {
+export function seedsNeededToReach(state: RareState): number {
   return { ...SEEDS_BY_RARE_STATE, ...SEEDS_BY_WITNESS_RARE_STATE }[state];
 }
 

@@ -3,7 +3,7 @@ import { parseClusterName } from "@quorate/protocol";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { Subjects } from "@quorate/wire";
 import { HistoryViolation } from "../consistency/checkers/violation";
-import { foreignClusterOf } from "./faults/foreign-cluster";
+import { asForeignCluster } from "./faults/foreign-cluster";
 import type { Crashable } from "./faults/world";
 import { LeaseHolder } from "./lease-holder";
 import { LeaseRegranter } from "./lease-regranter";
@@ -21,7 +21,7 @@ import { SimulatedOperator } from "./simulated-operator";
 import { SimulatedWatchClient } from "./simulated-watch-client";
 import { SimulatedWatchGateway } from "./simulated-watch-gateway";
 import { STORES, type SimulatedWitness } from "./simulated-witness";
-import { streamOf } from "./streams";
+import { randomStream } from "./streams";
 
 export interface ParticipantsDependencies {
   readonly time: VirtualTime;
@@ -166,7 +166,7 @@ export class Participants {
     const ids = initialMembers.incoming.slice(0, (initialMembers.incoming.length >> 1) + 1);
     const ignored = () => undefined;
     const noListeners = { applied: ignored, voted: () => false, committed: ignored, spaceAlarm: ignored };
-    return foreignClusterOf(
+    return asForeignCluster(
       ids.map((memberId, index) =>
         this.#member(
           {
@@ -183,7 +183,7 @@ export class Participants {
   }
 
   #stream(name: string): Prng {
-    return streamOf(this.seed, name);
+    return randomStream(this.seed, name);
   }
 
   #makeMembers(): SimulatedMember[] {

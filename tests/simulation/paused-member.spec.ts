@@ -1,4 +1,4 @@
-import { seededPrng, textOf, utf8 } from "@quorate/base";
+import { seededPrng, decodeUtf8, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
 import type { Transport } from "@quorate/transport";
@@ -35,7 +35,7 @@ class WatchedMember {
     const received: string[] = [];
     const write = (bytes: Uint8Array): boolean => {
       const { events, canceled, compactRevision } = etcdserverpb.WatchResponse.decode(bytes);
-      for (const { kv } of events) received.push(textOf(kv!.value!));
+      for (const { kv } of events) received.push(decodeUtf8(kv!.value!));
       if (canceled) received.push(`compacted at ${saturatingNumber(compactRevision)}`);
       return true;
     };

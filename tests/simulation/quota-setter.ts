@@ -3,12 +3,12 @@ import {
   randomChance,
   randomInteger,
   randomPick,
-  textOf,
+  decodeUtf8,
   utf8,
   type Prng,
   type VirtualTime,
 } from "@quorate/base";
-import { liveBytesOf } from "@quorate/mvcc";
+import { liveKeyValueBytes } from "@quorate/mvcc";
 import { quorate } from "@quorate/protocol";
 import { listedQuotas } from "../../libs/state-machine/testing/quota-commands";
 import { HistoryViolation } from "../consistency/checkers/violation";
@@ -73,10 +73,10 @@ export function expectExactUse({ name, state, node }: SimulatedMember, { mayBeCo
     let keys = 0;
     using rows = state.store.scan("latest", prefix, afterPrefix(prefix));
     for (let row = rows.next(); row !== undefined; row = rows.next(), keys += 1)
-      bytes += liveBytesOf(row.key, row.value);
+      bytes += liveKeyValueBytes(row.key, row.value);
     if (use.counting || use.bytes !== bytes || use.keys !== keys)
       throw new HistoryViolation(
-        `${name} has ${keys} keys with ${bytes} bytes in ${textOf(prefix)}, but its quota tells ${JSON.stringify(use)}`,
+        `${name} has ${keys} keys with ${bytes} bytes in ${decodeUtf8(prefix)}, but its quota tells ${JSON.stringify(use)}`,
       );
   }
 }

@@ -1,4 +1,4 @@
-import { directModeOf } from "./direct-mode";
+import { randomDirectMode } from "./direct-mode";
 import { writeRegression } from "./regression";
 import { shrinkSeed } from "./shrink-schedule";
 import { Simulation } from "./simulation";
@@ -38,7 +38,7 @@ async function shrinkAndDescribe(seed: number): Promise<string> {
     seed,
     why: error.message,
     schedule,
-    direct: directModeOf(seed),
+    direct: randomDirectMode(seed),
   });
   return `Shrunk from ${itemsBefore} to ${schedule.length} items of its schedule, which are in ${file} now`;
 }

@@ -1,7 +1,7 @@
 import { RANDOM_FAULT_KINDS } from "./draw-schedule";
 import { WITNESS_FAULTS } from "./draw-witness-faults";
 import { rareFaults } from "./fault-guard";
-import { seedsFor, SOME, SOMETIMES, SOMETIMES_WITH_WITNESS, type RareState } from "./marks";
+import { seedsNeededToReach, SOME, SOMETIMES, SOMETIMES_WITH_WITNESS, type RareState } from "./marks";
 import type { FaultCounts } from "./nemesis";
 import type { SimulationReport } from "./simulation-report";
 
@@ -122,7 +122,7 @@ export class RunSet {
       );
     if (this.#searched <= seeds * SEARCHED_FRACTION_MIN)
       shortfalls.push(`searched: only ${this.#searched} of ${seeds} histories`);
-    const missed = marks.filter((state) => size >= seedsFor(state) && (this.#seedsByRareState.get(state) ?? 0) === 0);
+    const missed = marks.filter((state) => size >= seedsNeededToReach(state) && (this.#seedsByRareState.get(state) ?? 0) === 0);
     const rare = rareFaults(this.#faults, faults).map((fault) => `fault ${fault}`);
     return [...shortfalls, ...rare, ...missed.map((state) => `sometimes "${state}": never in ${seeds} seeds`)];
   }

@@ -1,6 +1,6 @@
 import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/base";
 import type { Boundary, Fault, ScheduleItem } from "./schedule";
-import { streamOf } from "./streams";
+import { randomStream } from "./streams";
 
 export interface ScenarioOptions {
   readonly endMs: number;
@@ -139,7 +139,7 @@ const SCENARIOS: readonly Scenario[] = [
 
 /** Generates the events of a seed that has a scenario instead of random faults. Returns `undefined` for most seeds. */
 export function generateScenario(seed: number, options: ScenarioOptions): ScheduleItem[] | undefined {
-  const prng = streamOf(seed, "theme");
+  const prng = randomStream(seed, "theme");
   if (!randomChance(prng, SCENARIO_CHANCE)) return undefined;
   const suitable = SCENARIOS.filter(({ suits }) => suits(options));
   if (suitable.length === 0) return undefined;

@@ -4,9 +4,9 @@ import type { QuotaOptions } from "../../services/raft-node/src/space/space-alar
 import type { AutoCompaction } from "../../services/raft-node/src/space/auto-compaction";
 import type { SimulatedClientOptions } from "./simulated-client";
 import type { SimulatedMemberOptions } from "./simulated-member-options";
-import { limitsOf, type SmallLimits } from "./small-limits";
-import { streamOf } from "./streams";
-import { layoutOf } from "../../libs/mvcc/testing/old-layouts";
+import { randomLimits, type SmallLimits } from "./small-limits";
+import { randomStream } from "./streams";
+import { layoutOfFormat } from "../../libs/mvcc/testing/old-layouts";
 
 const CLIENTS = 6;
 const WATCH_CLIENTS = 4;
@@ -54,8 +54,8 @@ export type MemberOptions = Omit<SimulatedMemberOptions, "name" | "memberId" | "
 
 /** Generates the options of a seed. The same seed always gives the same options. */
 export function generateSeedOptions(seed: number): SeedOptions {
-  const prng = streamOf(seed, "cluster");
-  const limits = limitsOf(seed);
+  const prng = randomStream(seed, "cluster");
+  const limits = randomLimits(seed);
   const hasWitness = seed > LAST_SEED_WITHOUT_WITNESS;
   const count = randomPick(prng, hasWitness ? [2, 2, 2, 2, 4, 4] : [1, 3, 3, 3, 5]);
   const ids = Array.from(
@@ -79,7 +79,7 @@ export function generateSeedOptions(seed: number): SeedOptions {
   const mixesBuilds = randomChance(prng, hasWitness ? 0.15 : 0.5);
   // A lagging anchor may miss the last lost entries, and so may the members. So a guarantee is only possible with a
   // strict anchor.
-  const losesLogs = randomChance(hasOperator ? streamOf(seed, "lost logs") : prng, hasOperator ? 0.6 : 0.8);
+  const losesLogs = randomChance(hasOperator ? randomStream(seed, "lost logs") : prng, hasOperator ? 0.6 : 0.8);
   const strictAnchor = (losesLogs && !hasOperator) || randomChance(prng, 0.2) || losesLogs;
   const commonMemberOptions: Omit<MemberOptions, "cacheBytesMax" | "state"> = {
     logSpeed: { turnMsMax: slow ? 60 : 4, stallChance: slow ? 0.01 : 0, stallMsMax: 3000 },
@@ -93,10 +93,10 @@ export function generateSeedOptions(seed: number): SeedOptions {
     quota: quota ?? { quotaBytes: Infinity, alarmClearing: "auto" },
     mixesBuilds,
   };
-  const memoryPrng = streamOf(seed, "memory of the applier");
+  const memoryPrng = randomStream(seed, "memory of the applier");
   const memberOptions = (): MemberOptions => {
     const cacheBytesMax = randomPick(prng, [1, 300, 1024 * 1024]);
-    const layout = limits.inlineBytesMax === undefined ? undefined : layoutOf(4, limits.inlineBytesMax);
+    const layout = limits.inlineBytesMax === undefined ? undefined : layoutOfFormat(4, limits.inlineBytesMax);
     return {
       ...commonMemberOptions,
       cacheBytesMax,
@@ -117,12 +117,12 @@ export function generateSeedOptions(seed: number): SeedOptions {
     losesLogs,
     keepsLittle: hasShortLogs,
     quota,
-    hasPrefixQuotas: randomChance(streamOf(seed, "prefix quotas"), 0.3),
+    hasPrefixQuotas: randomChance(randomStream(seed, "prefix quotas"), 0.3),
     compacts: quota !== undefined || compaction === "client" || compaction === "both",
     memberOptions: () => pregenerated.shift() ?? memberOptions(),
     limits,
     mixes: times(CLIENTS, () => randomPick(prng, ["register", "register", "txn"])),
-    readsSerializably: randomChance(streamOf(seed, "serializable reads"), 0.3),
+    readsSerializably: randomChance(randomStream(seed, "serializable reads"), 0.3),
     hasListClients: randomChance(prng, 0.4) || listsUseMargin,
     listsUseMargin,
     fanouts: times(2, () => ({
@@ -131,7 +131,7 @@ export function generateSeedOptions(seed: number): SeedOptions {
     })),
     watchGateways: times(2, () => ({
       streamWindowBytes: randomPick(prng, [1024, 1024 * 1024]),
-      largeAnswerBytesMax: randomPick(streamOf(seed, "large revisions"), [1, 100, 1024 * 1024]),
+      largeAnswerBytesMax: randomPick(randomStream(seed, "large revisions"), [1, 100, 1024 * 1024]),
     })),
     watchClients: times(WATCH_CLIENTS, () => ({ slowChance: randomPick(prng, [0, 0.1, 0.5]) })),
   };

@@ -17,7 +17,7 @@ export interface Shrunk {
 }
 
 /** Returns the error of a run, or `undefined` if it keeps all guarantees. */
-export async function failureOf(
+export async function runForFailure(
   seed: number,
   schedule?: Schedule,
   direct?: DirectMode,
@@ -37,11 +37,11 @@ export async function shrinkSeed(
   progress?: (items: number) => void,
 ): Promise<Shrunk | undefined> {
   const { schedule } = new Simulation(seed);
-  let error = await failureOf(seed);
+  let error = await runForFailure(seed);
   if (error === undefined) return undefined;
   const kind = failureKind(error);
   const fails = async (items: Schedule): Promise<boolean> => {
-    const failure = await failureOf(seed, items);
+    const failure = await runForFailure(seed, items);
     // Only the same kind of failure counts. Otherwise the shrinker would move from one mistake to another.
     if (failure === undefined || failureKind(failure) !== kind) return false;
     error = failure;

@@ -1,4 +1,4 @@
-import { directModeOf } from "./direct-mode";
+import { randomDirectMode } from "./direct-mode";
 import { writeRegression } from "./regression";
 import { shrinkSeed } from "./shrink-schedule";
 
@@ -26,7 +26,7 @@ async function main([seedText, runsText]: readonly string[]): Promise<number> {
     seed,
     why: error.message,
     schedule,
-    direct: directModeOf(seed),
+    direct: randomDirectMode(seed),
   });
   const what = isMinimal ? "none of them can be left out" : "the bound was reached, and there may be fewer";
   console.log(`${itemsBefore} items shrunk to ${schedule.length} in ${runs} runs; ${what}`);

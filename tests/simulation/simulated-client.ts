@@ -81,7 +81,7 @@ export class SimulatedClient {
     this.operations.push(operation);
     const reply = (outcome: CallOutcome): void => {
       operation.returnedAt = time.now();
-      operation.outcome = outcomeOf(request, outcome);
+      operation.outcome = toHistoryOutcome(request, outcome);
       if (operation.outcome.kind === "ok") recordReads(this.#seenVersions, request, operation.outcome.result);
       if (done !== undefined) done(operation);
       else this.start();
@@ -98,7 +98,7 @@ export class SimulatedClient {
  * Converts the outcome of a call for the history. A failed write counts as not executed only if the failure is
  * definite.
  */
-export function outcomeOf(request: StoreRequest, outcome: CallOutcome): Outcome {
+export function toHistoryOutcome(request: StoreRequest, outcome: CallOutcome): Outcome {
   if (outcome.kind === "ok") return decodeStoreResponse(request, outcome.bytes);
   const { code, unknownOutcome } = outcome.failure;
   return { kind: unknownOutcome ? "unknown" : "refused", code };

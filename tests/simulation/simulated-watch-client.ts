@@ -14,7 +14,7 @@ import { ResponseJoiner } from "../../services/kv-gateway/testing/answer-joiner"
 import type { KeySpan } from "../consistency/checkers/history";
 import { HistoryViolation } from "../consistency/checkers/violation";
 import type { WatchRecord } from "../consistency/checkers/watches";
-import { seenEventOf } from "../consistency/workloads/store-messages";
+import { toSeenEvent } from "../consistency/workloads/store-messages";
 import type { SimulatedWatchGateway } from "./simulated-watch-gateway";
 
 /** A range that the client keeps watching. If the stream breaks, it resumes the watch as etcd's client does. */
@@ -267,7 +267,7 @@ export class SimulatedWatchClient {
   }
 
   #onEvent(watched: WatchedRange, event: mvccpb.Event.$Properties): void {
-    const seen = seenEventOf(event, this.#responses);
+    const seen = toSeenEvent(event, this.#responses);
     watched.record!.events.push(seen);
     watched.next = seen.revision + 1;
   }

@@ -10,15 +10,15 @@ import { checkListAppend } from "../consistency/checkers/list-append/check-list-
 import { checkRevisions } from "../consistency/checkers/revision-replay";
 import { HistoryViolation, NotCheckedError } from "../consistency/checkers/violation";
 import { checkWatches, type WatchRecord } from "../consistency/checkers/watches";
-import { changesOf } from "../consistency/workloads/store-messages";
+import { toChanges } from "../consistency/workloads/store-messages";
 import { LISTS, Participants, SUBJECTS } from "./participants";
 import { areLevel, expectAgreement } from "./convergence";
-import { directFaults, directModeOf, directOptions, type DirectMode } from "./direct-mode";
+import { directFaults, randomDirectMode, directOptions, type DirectMode } from "./direct-mode";
 import { generateSchedule } from "./draw-schedule";
 import { CommitChecker } from "./commit-checker";
 import { Cuts } from "./faults/cuts";
 import { SimulatedBrokers } from "./faults/simulated-brokers";
-import { halfOf } from "./faults/witness-faults";
+import { pickHalf } from "./faults/witness-faults";
 import { expectFresh } from "./fresh-answers";
 import { recordRareStatesInHistory } from "./history-marks";
 import { ReachedStates } from "./marks";
@@ -31,7 +31,7 @@ import { generateSeedOptions, type SeedOptions } from "./seed-options";
 import type { SimulatedMember } from "./simulated-member";
 import { SimulatedWitness } from "./simulated-witness";
 import type { SimulationReport } from "./simulation-report";
-import { streamOf } from "./streams";
+import { randomStream } from "./streams";
 import { WitnessChecker } from "./witness-checker";
 
 const FAULTS_MS = { usual: 12_000, witness: 24_000 };
@@ -76,14 +76,14 @@ export class Simulation {
   constructor(
     private readonly seed: number,
     schedule?: Schedule,
-    direct: DirectMode = directModeOf(seed),
+    direct: DirectMode = randomDirectMode(seed),
   ) {
     const time = this.#time;
-    this.#prng = streamOf(seed, "afterwards");
+    this.#prng = randomStream(seed, "afterwards");
     this.#options = generateSeedOptions(seed);
     const { initialMembers, hasWitness, losesLogs } = this.#options;
     this.#faultsMs = hasWitness ? FAULTS_MS.witness : FAULTS_MS.usual;
-    const stores = new SimulatedWitness(time, streamOf(seed, "stores"));
+    const stores = new SimulatedWitness(time, randomStream(seed, "stores"));
     this.#witness = new WitnessChecker(initialMembers, stores, this.#rareStates);
     const commits = new CommitChecker(
       initialMembers,
@@ -98,7 +98,7 @@ export class Simulation {
     });
     const network = new MemoryNetwork(
       { sentKept: REPLAY_BUFFER_MESSAGES, ...directOptions(direct) },
-      { clock: time, scheduler: time, prng: streamOf(seed, "network") },
+      { clock: time, scheduler: time, prng: randomStream(seed, "network") },
     );
     network.faults.setEverywhere(directFaults(direct));
     const participants = new Participants(seed, this.#options, {
@@ -126,7 +126,7 @@ export class Simulation {
         ...this.#options,
         voters: participants.initialMembers.length,
         endMs: this.#faultsMs,
-        callers: hasWitness ? pickFewCallers([...callers.keys()], streamOf(seed, "callers")) : [...callers.keys()],
+        callers: hasWitness ? pickFewCallers([...callers.keys()], randomStream(seed, "callers")) : [...callers.keys()],
       });
     const cuts = new Cuts(network.faults);
     this.#nemesis = new Nemesis(this.schedule, {
@@ -228,7 +228,7 @@ export class Simulation {
       if (this.#time.now() > endMs) throw new HistoryViolation("the witness gives no reserve again");
       yield* this.#advance(100);
     }
-    const half = halfOf({ members, configuration: () => this.#witness.configuration }, this.seed);
+    const half = pickHalf({ members, configuration: () => this.#witness.configuration }, this.seed);
     for (const member of half) member.crash(true);
     this.#rareStates.sometimes("a half served alone in the end");
     yield* this.#advance(RECOVERY_MS / 3);
@@ -283,7 +283,7 @@ export class Simulation {
     const { members, clients, listClients, holders, watchClients, writers } = this.#participants;
     const { revisionTimes, leadersSeenAt, compactRevision, events } = this.#observer;
     const operations = writers.flatMap((caller) => caller.operations);
-    const log = changesOf(events);
+    const log = toChanges(events);
     checkRevisions(operations, log);
     expectFresh(operations, revisionTimes);
     const { stateMachine } = members.find(({ node, id }) => node?.status().leader === id)!.state!;

@@ -1,4 +1,4 @@
-import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
+import { seededPrng, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
@@ -124,7 +124,7 @@ export class SmallCluster {
     const keys = new Set<string>();
     this.gateway.read({ kind: "range", bytes }, (outcome) => {
       if (outcome.kind !== "ok") return;
-      for (const { key } of etcdserverpb.RangeResponse.decode(outcome.bytes).kvs) keys.add(textOf(key!));
+      for (const { key } of etcdserverpb.RangeResponse.decode(outcome.bytes).kvs) keys.add(decodeUtf8(key!));
     });
     await this.pass(2000);
     return keys;

@@ -23,7 +23,7 @@ export interface SmallLimits {
 const STREAM = 0x5ea1;
 
 /** Picks the limits for one seed, from a random stream of their own. Each limit is small in some seeds, and as in production in others. */
-export function limitsOf(seed: number): SmallLimits {
+export function randomLimits(seed: number): SmallLimits {
   const prng = seededPrng(seed * 0x1_0000 + STREAM);
   const { inflightMessagesMax, inflightBytesMax, appendBytesMax, applyBytesMax } = RAFT_DEFAULTS;
   const window = randomPick(prng, [

@@ -1,5 +1,5 @@
 // Goal: half of the voters go on with a witness, and nothing is lost whatever fails. Method: real members on virtual time.
-import { randomChance, randomInteger, randomPick, textOf } from "@quorate/base";
+import { randomChance, randomInteger, randomPick, decodeUtf8 } from "@quorate/base";
 import { decodeNodeResponse, encodeMembershipChangeRequest } from "@quorate/wire";
 import { HealingCluster } from "./healing-cluster";
 import type { HealingHost } from "./healing-host";
@@ -43,7 +43,7 @@ function requestWitnessAddress(cluster: HealingCluster, address: string): { resp
     .request(subject, payload, { timeoutMs: 60_000 }, (result) => {
       const response = result.kind === "answer" ? decodeNodeResponse(result.payload) : undefined;
       if (response?.kind === "results" && response.results[0]?.ok === true)
-        outcome.response = textOf(response.results[0].bytes);
+        outcome.response = decodeUtf8(response.results[0].bytes);
     });
   return outcome;
 }

@@ -12,22 +12,22 @@ export class AccessControl {
   constructor(readonly state: AuthState) {}
 
   /** Checks that the caller is a valid user. Returns the error, or `undefined` if it is one or authentication is off. */
-  refusalOfUser(caller: Caller | undefined): AccessError | undefined {
+  checkUser(caller: Caller | undefined): AccessError | undefined {
     return this.#check(caller, "user-not-found", () => true);
   }
 
   /** Checks that the caller has the role root. Returns the error, or `undefined` if access is allowed. */
-  refusalOfRoot(caller: Caller | undefined): AccessError | undefined {
+  checkRoot(caller: Caller | undefined): AccessError | undefined {
     return this.#check(caller, "user-not-found", (user) => this.#isRoot(user));
   }
 
   /** Checks that the caller may read every key of the range. Returns the error, or `undefined` if access is allowed. */
-  refusalOfRead(caller: Caller | undefined, range: KeyRange): AccessError | undefined {
+  checkRead(caller: Caller | undefined, range: KeyRange): AccessError | undefined {
     return this.#checkKeyAccess(caller, (user) => this.#permittedRanges(user).readable.covers(range));
   }
 
   /** Checks that the caller may write every key of the range. Returns the error, or `undefined` if access is allowed. */
-  refusalOfWrite(caller: Caller | undefined, range: KeyRange): AccessError | undefined {
+  checkWrite(caller: Caller | undefined, range: KeyRange): AccessError | undefined {
     return this.#checkKeyAccess(caller, (user) => this.#permittedRanges(user).writable.covers(range));
   }
 

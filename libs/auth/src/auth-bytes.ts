@@ -1,4 +1,4 @@
-import { hexOf, textOf, utf8 } from "@quorate/base";
+import { bytesToHex, decodeUtf8, utf8 } from "@quorate/base";
 import type { AuthState } from "./auth-state";
 import type { Access, KeyPermission, Role, User } from "./types";
 
@@ -36,8 +36,8 @@ export function encodeAuth({ isEnabled, revision, tokenKey, users, roles }: Auth
       name,
       permissions: permissions.map(({ access, key, rangeEnd }) =>
         rangeEnd === undefined
-          ? ([access, hexOf(key)] as const)
-          : ([access, hexOf(key), hexOf(rangeEnd)] as const),
+          ? ([access, bytesToHex(key)] as const)
+          : ([access, bytesToHex(key), bytesToHex(rangeEnd)] as const),
       ),
     })),
   };
@@ -50,7 +50,7 @@ export function encodeAuth({ isEnabled, revision, tokenKey, users, roles }: Auth
  * @throws {SyntaxError} The bytes are not JSON.
  */
 export function decodeAuth(bytes: Uint8Array): AuthState & { readonly format: number } {
-  const { format, enabled, revision, tokenKey, users, roles } = JSON.parse(textOf(bytes)) as StoredAuth;
+  const { format, enabled, revision, tokenKey, users, roles } = JSON.parse(decodeUtf8(bytes)) as StoredAuth;
   return {
     format,
     isEnabled: enabled,

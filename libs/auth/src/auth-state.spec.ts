@@ -51,7 +51,7 @@ describe("the key of tokens", () => {
       { revision, since: undefined },
       { revision: undefined, since: users.get("root")!.since },
     ];
-    const codes = logins.map((login) => access.refusalOfUser({ user: "root", ...login })?.code);
+    const codes = logins.map((login) => access.checkUser({ user: "root", ...login })?.code);
     expect(codes).toEqual(["auth-revision-old", "invalid-auth-token"]);
   });
 
@@ -178,10 +178,10 @@ describe("a caller", () => {
     ["x", "permission-denied", "permission-denied"],
   ])("may read or write %s as the roles say: %s, %s", (key, read, write) => {
     const access = new AccessControl(state);
-    expect(access.refusalOfRead(ann, { key: utf8(key), rangeEnd: undefined })?.code).toBe(read);
-    expect(access.refusalOfWrite(ann, { key: utf8(key), rangeEnd: undefined })?.code).toBe(write);
+    expect(access.checkRead(ann, { key: utf8(key), rangeEnd: undefined })?.code).toBe(read);
+    expect(access.checkWrite(ann, { key: utf8(key), rangeEnd: undefined })?.code).toBe(write);
     expect(
-      access.refusalOfWrite({ ...ann, user: "root" }, { key: utf8(key), rangeEnd: undefined }),
+      access.checkWrite({ ...ann, user: "root" }, { key: utf8(key), rangeEnd: undefined }),
     ).toBeUndefined();
   });
 
@@ -194,7 +194,7 @@ describe("a caller", () => {
     ["a user without the role root", { ...ann, revision: state.revision }, "permission-denied"],
     ["root", { ...ann, user: "root" }, undefined],
   ])("is refused what only root may do: %s", (_who, caller, code) => {
-    expect(new AccessControl(state).refusalOfRoot(caller)?.code).toBe(code);
-    expect(new AccessControl({ ...state, isEnabled: false }).refusalOfRoot(caller)).toBeUndefined();
+    expect(new AccessControl(state).checkRoot(caller)?.code).toBe(code);
+    expect(new AccessControl({ ...state, isEnabled: false }).checkRoot(caller)).toBeUndefined();
   });
 });

@@ -35,7 +35,7 @@ export function authVersionOf({ revision, isEnabled }: AuthState): number {
 }
 
 /** Builds an `AuthState` from imported users and roles, which may come in any order. */
-export function authOf(
+export function createAuthState(
   { isEnabled, revision, tokenKey }: Pick<AuthState, "isEnabled" | "revision" | "tokenKey">,
   users: readonly User[],
   roles: readonly Role[],

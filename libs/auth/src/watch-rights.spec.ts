@@ -53,18 +53,18 @@ describe("WatchRights", () => {
   ])("ends an open watch only if its user may no longer read: %s", (_what, commands, ended) => {
     const isEnded = (name: string): boolean => {
       const rights = new WatchRights(() => LOGINS[name]!);
-      expect(rights.refusalOfNew(new AccessControl(ON), [range])).toBeUndefined();
-      return rights.refusalOfOpen(new AccessControl(changed(ON, commands)), [range]) !== undefined;
+      expect(rights.checkNewWatch(new AccessControl(ON), [range])).toBeUndefined();
+      return rights.checkOpenWatch(new AccessControl(changed(ON, commands)), [range]) !== undefined;
     };
     expect(Object.keys(LOGINS).filter(isEnded)).toEqual(ended);
   });
 
   it("refuses a new watch with a login that has ended, and keeps the open one", () => {
     const rights = new WatchRights(() => LOGINS["jwt"]!);
-    rights.refusalOfNew(new AccessControl(ON), [range]);
+    rights.checkNewWatch(new AccessControl(ON), [range]);
     const later = new AccessControl(changed(ON, [add("bob")]));
-    expect(rights.refusalOfNew(later, [range])).toBe("auth-revision-old");
-    expect(rights.refusalOfOpen(later, [range])).toBeUndefined();
+    expect(rights.checkNewWatch(later, [range])).toBe("auth-revision-old");
+    expect(rights.checkOpenWatch(later, [range])).toBeUndefined();
   });
 });
 

@@ -10,7 +10,7 @@ interface WatchLogin {
   /** The user's `since` at the last check. It is `undefined` if a client certificate identifies the user. */
   readonly since: number | undefined;
   /** The auth revision of the last check. It is `undefined` for a simple token: such a token contains `since`, so a new password ends its watches. */
-  readonly checkedAt: number | undefined;
+  readonly checkedRevision: number | undefined;
 }
 
 /** Authorizes the watches of one stream, in gateways and fan-outs alike. A new watch needs a login that is still valid. An open watch outlives its login, as in etcd, and ends only when its user loses the read permission. */
@@ -28,7 +28,7 @@ export class WatchRights {
   }
 
   /** Checks that the sender may start to watch all of these ranges, and returns the error code if not. `access` must be as fresh as a linearizable read. */
-  refusalOfNew(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
+  checkNewWatch(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
     const { state } = access;
     if (!state.isEnabled) return undefined;
     const caller = this.identify(access);
@@ -38,16 +38,16 @@ export class WatchRights {
     this.#login = {
       user: caller.user,
       since,
-      checkedAt: caller.since === undefined ? state.revision : undefined,
+      checkedRevision: caller.since === undefined ? state.revision : undefined,
     };
     return checkReadRanges(access, caller, ranges);
   }
 
   /** Checks that the sender may still watch all of these ranges, and returns the error code if not. It must be called after each change of users and roles. */
-  refusalOfOpen(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
+  checkOpenWatch(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
     if (!access.state.isEnabled) return undefined;
     // The watches began while authentication was off.
-    if (this.#login === undefined) return this.refusalOfNew(access, ranges);
+    if (this.#login === undefined) return this.checkNewWatch(access, ranges);
     this.#login = followPasswordChange(this.#login, access.state);
     const { user, since } = this.#login;
     return checkReadRanges(access, { user, since, revision: undefined }, ranges);
@@ -61,12 +61,12 @@ export class WatchRights {
  */
 function followPasswordChange(login: WatchLogin, { users, revision }: AuthState): WatchLogin {
   const since = users.get(login.user)?.since;
-  if (login.since === undefined || login.checkedAt === undefined || since === undefined) return login;
+  if (login.since === undefined || login.checkedRevision === undefined || since === undefined) return login;
   const isSameUser =
     since === login.since ||
-    since === login.checkedAt + 1 ||
+    since === login.checkedRevision + 1 ||
     (since === revision && users.get(login.user)!.roles.length > 0);
-  return isSameUser ? { ...login, since, checkedAt: revision } : login;
+  return isSameUser ? { ...login, since, checkedRevision: revision } : login;
 }
 
 function checkReadRanges(
@@ -74,9 +74,9 @@ function checkReadRanges(
   caller: Caller,
   ranges: readonly KeyRange[],
 ): AccessErrorCode | undefined {
-  if (ranges.length === 0) return access.refusalOfUser(caller)?.code;
+  if (ranges.length === 0) return access.checkUser(caller)?.code;
   for (const range of ranges) {
-    const refusal = access.refusalOfRead(caller, range);
+    const refusal = access.checkRead(caller, range);
     if (refusal !== undefined) return refusal.code;
   }
   return undefined;

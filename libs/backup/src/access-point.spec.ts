@@ -1,15 +1,15 @@
-import { backupsOf, minutes, targetOf } from "../testing/sample-histories";
-import { accessSidesOf } from "./access-point";
+import { sampleBranch, minutes, sampleTarget } from "../testing/sample-histories";
+import { findSurroundingBackups } from "./access-point";
 import type { Manifest } from "./manifest";
 import { planRestore, type RestoreWish } from "./restore-plan";
 
 /** The log indexes of the two sides. */
 function sides(backups: readonly Manifest[], target: RestoreWish["target"]) {
-  const found = accessSidesOf(planRestore(targetOf(backups), { target }), { target });
+  const found = findSurroundingBackups(planRestore(sampleTarget(backups), { target }), { target });
   return found && [found.earlier?.index, found.later.index];
 }
 
-const ofA = backupsOf({ clusterId: 0xan });
+const ofA = sampleBranch({ clusterId: 0xan });
 const full = { ...ofA(20, 0), compactRevision: 5 };
 const next = ofA(30, 5, full);
 /** Something has changed without a new revision. */

@@ -1,6 +1,6 @@
 /** Finds the backups that hold the users, roles and quotas of a restore point. That data is not versioned: each backup has only the state at its own end. If the backups before and after the point agree, the point had that state too. */
 import { maxOf } from "@quorate/base";
-import { chainToEnd, endsOf, type BackupChain } from "./chain";
+import { chainToEnd, restorableEnds, type BackupChain } from "./chain";
 import type { Manifest, RevisionTimestamp } from "./manifest";
 import { TIME_PRECISION_MS } from "./restore-doubts";
 import type { RestorePlan, RestoreWish } from "./restore-plan";
@@ -17,7 +17,7 @@ export interface AccessSides {
  *
  * @returns `undefined` if the last backup of the restore is known to have those of the point.
  */
-export function accessSidesOf(
+export function findSurroundingBackups(
   { history, point }: RestorePlan,
   { target }: RestoreWish,
 ): AccessSides | undefined {
@@ -25,7 +25,7 @@ export function accessSidesOf(
   const time = typeof target === "object" && "time" in target ? target.time : undefined;
   // The point may lie in what the history has inherited, or have been compacted away in its own backups.
   const backups = [...new Set([...history.backups, ...point.chain])];
-  const ends = endsOf(backups);
+  const ends = restorableEnds(backups);
   const pointEnd = ends.findLast((end) => end.index === index && end.revision >= revision)!;
   const isAtEnd = pointEnd.revision === revision && pointEnd.time <= (time ?? Infinity);
   // Several backups may end at one revision, each with other users.

@@ -3,7 +3,7 @@ import { BackupCatalog } from "./backup-catalog";
 import { BackupRepository } from "./backup-repository";
 import { FIRST_BRANCH } from "./histories";
 import type { Manifest } from "./manifest";
-import { endOf, headOf, NOON } from "../testing/sample-backups";
+import { sampleEnd, sampleHead, NOON } from "../testing/sample-backups";
 
 /** A store that counts its reads, and a catalog of it. */
 class Scene {
@@ -23,8 +23,8 @@ class Scene {
 
   async make(revision: number, createdAt: number, clusterId = 0xc1n): Promise<Manifest> {
     const random = (this.#made += 1).toString(16).padStart(8, "0");
-    const head = headOf({ revision, createdAt, clusterId, random });
-    return await this.repository.write(head, (async function* () {})(), () => endOf({ revision }));
+    const head = sampleHead({ revision, createdAt, clusterId, random });
+    return await this.repository.write(head, (async function* () {})(), () => sampleEnd({ revision }));
   }
 
   get ids(): string[] {

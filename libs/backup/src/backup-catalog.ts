@@ -1,10 +1,10 @@
-import { isComplete, signatureOf, type ListedBackup, type PartSizes } from "./backup-listing";
+import { isComplete, listingFingerprint, type ListedBackup, type PartSizes } from "./backup-listing";
 import type { BackupRepository, RepositoryProblem } from "./backup-repository";
-import { linksOf } from "./chain";
-import { branchesOf, historiesOf, type History, type RunningCluster } from "./histories";
+import { chainLinksById } from "./chain";
+import { branchesOf, groupIntoHistories, type History, type RunningCluster } from "./histories";
 import type { BackupRecord, Manifest } from "./manifest";
-import { spoiledIn } from "./removal-plan";
-import { coveredIn } from "./stream";
+import { unusableBackupIds } from "./removal-plan";
+import { findCoveredBackups } from "./stream";
 
 type Problem = RepositoryProblem<BackupRecord>;
 
@@ -21,7 +21,7 @@ interface CatalogEntry {
 /** The views that are computed from the catalog's entries, and cached until an entry changes. */
 interface CatalogViews {
   readonly histories: readonly History<BackupRecord>[];
-  ofAllKeys?: readonly History<BackupRecord>[];
+  historiesOfAllKeys?: readonly History<BackupRecord>[];
   readonly own: History<BackupRecord> | undefined;
   readonly backups: readonly BackupRecord[];
   readonly newestRestorable: BackupRecord | undefined;
@@ -57,7 +57,7 @@ export class BackupCatalog {
     const views = this.#views;
     const others = views.problems.flatMap(({ unverified }) => unverified ?? []);
     if (others.length === 0) return views.histories;
-    return (views.ofAllKeys ??= historiesOf(
+    return (views.historiesOfAllKeys ??= groupIntoHistories(
       [...views.histories.flatMap(({ made }) => made), ...others],
       this.#running,
     ));
@@ -149,8 +149,8 @@ export class BackupCatalog {
       if (entry === undefined) return false;
       if (retriesUnreadable && entry.problem?.error.code === "backup-unreadable") return false;
       if (entry.signature === undefined && entry.written !== undefined && isComplete(entry.written, listed))
-        entry.signature = signatureOf(listed);
-      return entry.signature === signatureOf(listed);
+        entry.signature = listingFingerprint(listed);
+      return entry.signature === listingFingerprint(listed);
     };
     const { listing, manifests, problems } = await this.dependencies.repository.loadAll(() => false, isKnown);
     const newProblems = problems.filter(({ id }) => this.#entries.get(id)?.problem === undefined);
@@ -163,7 +163,7 @@ export class BackupCatalog {
         problem: { id, error, manifest: manifest && record, unverified: unverified && toRecord(unverified) },
       });
     }
-    for (const [id, entry] of loadedEntries) this.#set(id, { ...entry, signature: signatureOf(listing.get(id)!) });
+    for (const [id, entry] of loadedEntries) this.#set(id, { ...entry, signature: listingFingerprint(listing.get(id)!) });
     this.#isLoaded = true;
     return newProblems;
   }
@@ -182,9 +182,9 @@ export class BackupCatalog {
 function computeViews(entries: readonly CatalogEntry[], running: RunningCluster | undefined): CatalogViews {
   const records = entries.flatMap(({ record }) => record ?? []);
   const allProblems = entries.flatMap(({ problem }) => problem ?? []);
-  const unusableIds = spoiledIn({ problems: allProblems });
-  const covered = coveredIn(records, unusableIds);
-  const histories = historiesOf(
+  const unusableIds = unusableBackupIds({ problems: allProblems });
+  const covered = findCoveredBackups(records, unusableIds);
+  const histories = groupIntoHistories(
     records.filter((record) => !covered.has(record)),
     running,
   );
@@ -200,7 +200,7 @@ function computeViews(entries: readonly CatalogEntry[], running: RunningCluster 
     histories,
     own,
     backups,
-    newestRestorable: [...linksOf(backups).values()].at(-1)?.backup,
+    newestRestorable: [...chainLinksById(backups).values()].at(-1)?.backup,
     covered: new Set([...covered].filter(({ stream }) => streams.has(stream?.id))),
     problems: allProblems
       .filter(({ manifest }) => manifest === undefined || !covered.has(manifest))

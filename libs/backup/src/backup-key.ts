@@ -1,6 +1,6 @@
 import { createHash, hkdfSync } from "node:crypto";
 import { stat } from "node:fs/promises";
-import { editedText, fileKindOf, messageOf } from "@quorate/base";
+import { editedText, detectFileKind, messageOf } from "@quorate/base";
 import { FileTooLargeError, readSmallFileAsync } from "@quorate/files";
 import { KeyFileError } from "./errors";
 
@@ -69,7 +69,7 @@ export class BackupKey {
       .filter((line) => HEX_KEY.test(line))
       .map((line) => Buffer.from(line, "hex"));
     if (first === undefined) {
-      const kind = fileKindOf(content);
+      const kind = detectFileKind(content);
       const what = kind === undefined ? "holds" : `is ${kind}, and holds`;
       throw new KeyFileError(
         path,

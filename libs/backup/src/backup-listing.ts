@@ -6,7 +6,7 @@ import {
   numberText,
   OPEN,
   PARTS,
-  partsOfName,
+  parseBackupName,
   SEGMENTS_DIRECTORY,
   type BackupName,
   type Part,
@@ -55,7 +55,7 @@ export async function listCluster(store: BlobStore, cluster: string): Promise<Cl
   // In a store without delete markers a full listing is cheap, and finds a directory even if its marker blobs are lost.
   if (store.hasNoMarkers === true)
     for await (const { name } of store.list(`${cluster}/${SEGMENTS_DIRECTORY}/`, (refusal) => markersOf(refusal.blob)))
-      if (partsOfName(name) !== undefined) markersOf(name);
+      if (parseBackupName(name) !== undefined) markersOf(name);
   const listAll = (isMerged: boolean): Promise<ListedDirectory[]> =>
     inParallel(
       [...markersByDirectory].filter(([name]) => name.includes("-merged-") === isMerged),
@@ -99,11 +99,11 @@ export async function listBackups(
   const backupOf = ({ id, path, number }: BackupName): ListedBackup =>
     listed.getOrInsert(path, { id, path, number });
   const onUnreadable = (refusal: BlobUnreadableError): void => {
-    const name = partsOfName(refusal.blob);
+    const name = parseBackupName(refusal.blob);
     if (name !== undefined) backupOf(name).refusal = refusal;
   };
   for await (const blob of store.list(prefix, onUnreadable, { startAfter })) {
-    const name = partsOfName(blob.name);
+    const name = parseBackupName(blob.name);
     if (name?.part !== undefined) backupOf(name)[name.part] = blob;
   }
   return [...listed.values()];
@@ -115,7 +115,7 @@ export function isComplete(sizes: PartSizes, listed: ListedBackup): boolean {
 }
 
 /** Changes whenever the listing shows any change of the backup's blobs. */
-export function signatureOf(listed: ListedBackup): string {
+export function listingFingerprint(listed: ListedBackup): string {
   return PARTS.map((part) => listed[part])
     .map((blob) => blob && `${blob.bytes} ${blob.modifiedAt} ${blob.mayBeUnreadable === true}`)
     .join();
@@ -127,7 +127,7 @@ export function signatureOf(listed: ListedBackup): string {
  * @param onSkipped Called for each unreadable directory, which may belong to another cluster.
  * @throws {BlobStoreError} Also if the store has nothing but such directories.
  */
-export async function clustersIn(
+export async function listClusterNames(
   store: BlobStore,
   onSkipped: (reason: string) => void = () => undefined,
 ): Promise<readonly string[]> {
@@ -136,12 +136,12 @@ export async function clustersIn(
   const unreadable: BlobUnreadableError[] = [];
   const onUnreadable = (error: BlobUnreadableError): void => {
     const { blob } = error;
-    const cluster = partsOfName(blob)?.cluster;
+    const cluster = parseBackupName(blob)?.cluster;
     if (cluster !== undefined) clusters.add(cluster);
     else if (!blob.includes("/")) unreadable.push(error);
   };
   for await (const { name } of store.list("", onUnreadable, { onDirectory: (directory) => unlistedDirectories.add(directory) })) {
-    const parts = partsOfName(name);
+    const parts = parseBackupName(name);
     if (parts?.part === "manifest") clusters.add(parts.cluster);
   }
   await inParallel(

@@ -33,7 +33,7 @@ export interface BackupName {
 }
 
 /** Splits the name of a backup's blob or directory; `undefined` for any other name. */
-export function partsOfName(name: string): BackupName | undefined {
+export function parseBackupName(name: string): BackupName | undefined {
   const { cluster = "", path = "", number, id = "", last } = NAME.exec(name)?.groups ?? {};
   const part = PARTS.find((known) => known === last);
   if (!isBackupId(id) || part !== last) return undefined;

@@ -1,6 +1,6 @@
 import type { Lineage } from "@quorate/lineage";
 import { MemoryBlobStore } from "../testing/memory-blob-store";
-import { endOf, headOf, NOON } from "../testing/sample-backups";
+import { sampleEnd, sampleHead, NOON } from "../testing/sample-backups";
 import { BackupKey } from "./backup-key";
 import { BackupRepository } from "./backup-repository";
 import type { RestoreTarget } from "./chain";
@@ -18,8 +18,8 @@ async function afterFailover(key?: BackupKey) {
   const store = new MemoryBlobStore(() => NOON);
   const repository = new BackupRepository({ cluster: "north", key }, { store });
   const make = (lineage: Lineage, revision: number, minute: number) => {
-    const head = headOf({ revision, createdAt: minutes(minute), clusterId: lineage.clusterId });
-    return repository.write({ ...head, lineage }, (async function* () {})(), () => endOf({ revision }));
+    const head = sampleHead({ revision, createdAt: minutes(minute), clusterId: lineage.clusterId });
+    return repository.write({ ...head, lineage }, (async function* () {})(), () => sampleEnd({ revision }));
   };
   await make(MAIN, 20, 5);
   await make(STANDBY, 1000, 20);

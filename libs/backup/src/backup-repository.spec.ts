@@ -6,7 +6,7 @@ import { BackupRepository } from "./backup-repository";
 import { CHUNK_BYTES_MAX } from "./data-file";
 import { BackupCorruptError, BackupFormatError, BackupKeyError, NoSuchBackupError } from "./errors";
 import type { Manifest } from "./manifest";
-import { endOf, headOf, NOON } from "../testing/sample-backups";
+import { sampleEnd, sampleHead, NOON } from "../testing/sample-backups";
 
 const KEY = new BackupKey(Buffer.alloc(32, 1));
 const OTHER_KEY = new BackupKey(Buffer.alloc(32, 2));
@@ -30,7 +30,7 @@ async function build(key?: BackupKey, chunks: readonly Uint8Array[] = CHUNKS) {
   const clock = { now: NOON };
   const store = new MemoryBlobStore(() => clock.now);
   const repository = new BackupRepository({ cluster: "north", key }, { store });
-  const manifest = await repository.write(headOf(), chunksOf(chunks), () => endOf());
+  const manifest = await repository.write(sampleHead(), chunksOf(chunks), () => sampleEnd());
   const data = `north/${manifest.id}/data`;
   return { clock, store, repository, manifest, data };
 }
@@ -57,18 +57,18 @@ describe.each([
     ];
     const { clusterId } = plain;
     const manifest = await repository.write(
-      { ...headOf({ random: "00000002" }), lineage: { clusterId, ancestors } },
+      { ...sampleHead({ random: "00000002" }), lineage: { clusterId, ancestors } },
       chunksOf([]),
-      () => endOf(),
+      () => sampleEnd(),
     );
     const marked = await repository.write(
       {
-        ...headOf({ random: "00000003", isLeaderless: true }),
+        ...sampleHead({ random: "00000003", isLeaderless: true }),
         lineage: { clusterId, mark: 5, ancestors: [] },
         branch: { rollbacks: 2, since: NOON, forks: [] },
       },
       chunksOf([]),
-      () => endOf({ endDigest: "ab", keyCount: 3 }),
+      () => sampleEnd({ endDigest: "ab", keyCount: 3 }),
     );
     const lineageOf = async ({ id }: Manifest) =>
       (await repository.list()).manifests.find((one) => one.id === id)!.lineage;
@@ -118,9 +118,9 @@ describe.each([
   it("refuses the data of another backup", async () => {
     const { store, repository, manifest, data } = await build(key);
     const other = await repository.write(
-      headOf({ random: "00000002" }),
+      sampleHead({ random: "00000002" }),
       chunksOf([Buffer.from("other")]),
-      () => endOf(),
+      () => sampleEnd(),
     );
     store.tamper(data, () => Buffer.from("x"));
     await expect(readAll(repository, manifest)).rejects.toThrow(BackupCorruptError);
@@ -155,7 +155,7 @@ describe.each([
 
   it("removes the manifest before the data, and sweeps unfinished data", async () => {
     const { clock, store, repository, manifest } = await build(key);
-    const failing = repository.write(headOf({ random: "00000002" }), chunksOf([Buffer.from("x")]), () => {
+    const failing = repository.write(sampleHead({ random: "00000002" }), chunksOf([Buffer.from("x")]), () => {
       throw new RangeError("no end");
     });
     await expect(failing).rejects.toThrow("no end");
@@ -165,7 +165,7 @@ describe.each([
     // The store has no time after noon, so the caller's clock may be ahead.
     expect(await repository.sweep(tomorrow)).toBe(0);
     clock.now = tomorrow;
-    const next = await repository.write(headOf({ random: "00000003" }), chunksOf([]), endOf);
+    const next = await repository.write(sampleHead({ random: "00000003" }), chunksOf([]), sampleEnd);
     expect(await repository.sweep(tomorrow)).toBe(1);
     await repository.verify(manifest);
     await repository.remove(next);
@@ -216,7 +216,7 @@ describe("BackupRepository and keys", () => {
     const { store, manifest: old } = await build(KEY, [Buffer.from("old")]);
     const key = new BackupKey(Buffer.alloc(32, 2), [KEY]);
     const repository = new BackupRepository({ cluster: "north", key }, { store });
-    const made = await repository.write(headOf({ random: "00000002" }), chunksOf([]), endOf);
+    const made = await repository.write(sampleHead({ random: "00000002" }), chunksOf([]), sampleEnd);
     expect(await repository.list()).toMatchObject({ manifests: [old, made], problems: [] });
     expect(String(await readAll(repository, old))).toBe("old");
     await new BackupRepository({ cluster: "north", key: OTHER_KEY }, { store }).verify(made);
@@ -278,7 +278,7 @@ describe("BackupRepository", () => {
       revision: at,
       ...(at % 10 === 5 && { index: at }),
     }));
-    const made = await repository.write(headOf({ random: "00000002" }), chunksOf([]), () => endOf({ marks }));
+    const made = await repository.write(sampleHead({ random: "00000002" }), chunksOf([]), () => sampleEnd({ marks }));
     const marksOf = async (isWanted: boolean) =>
       (await repository.list(() => isWanted)).manifests.find(({ id }) => id === made.id)!.marks;
     expect(await marksOf(true)).toEqual(marks);
@@ -317,10 +317,10 @@ describe("BackupRepository", () => {
     const store = new MemoryBlobStore();
     const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
     const phases = new Set<string>();
-    await repository.write(headOf(), chunksOf(CHUNKS), endOf, ({ phase }) => phases.add(phase));
+    await repository.write(sampleHead(), chunksOf(CHUNKS), sampleEnd, ({ phase }) => phases.add(phase));
     expect([...phases]).toEqual(["write", "verify"]);
     const large = new Uint8Array(CHUNK_BYTES_MAX + 1);
-    await expect(repository.write(headOf({ random: "0000000f" }), chunksOf([large]), endOf)).rejects.toThrow(
+    await expect(repository.write(sampleHead({ random: "0000000f" }), chunksOf([large]), sampleEnd)).rejects.toThrow(
       RangeError,
     );
   });
@@ -334,11 +334,11 @@ describe("BackupRepository", () => {
       writes.push(name.split("/").at(-1)!);
       return write(name, content);
     };
-    await repository.write(headOf(), chunksOf(CHUNKS), endOf);
+    await repository.write(sampleHead(), chunksOf(CHUNKS), sampleEnd);
     expect(writes).toEqual(["data", "manifest"]);
     const marks = Array.from({ length: 100_001 }, (_, at) => ({ time: at, revision: at }));
-    const unreadable = repository.write(headOf({ random: "00000002" }), chunksOf(CHUNKS), () =>
-      endOf({ marks }),
+    const unreadable = repository.write(sampleHead({ random: "00000002" }), chunksOf(CHUNKS), () =>
+      sampleEnd({ marks }),
     );
     await expect(unreadable).rejects.toThrow(/its manifest is invalid at marks/);
     expect(writes).toEqual(["data", "manifest", "data"]);
@@ -347,10 +347,10 @@ describe("BackupRepository", () => {
   it("makes no backup if data changed on the way to the store", async () => {
     const store = new MemoryBlobStore();
     const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
-    const head = headOf();
+    const head = sampleHead();
     const failing = repository.write(head, chunksOf(CHUNKS), () => {
       store.tamper(`north/${head.id}/data`, (whole) => flipped(whole, 200));
-      return endOf();
+      return sampleEnd();
     });
     await expect(failing).rejects.toThrow(BackupCorruptError);
     expect((await repository.list()).manifests).toEqual([]);
@@ -359,8 +359,8 @@ describe("BackupRepository", () => {
   it("removes the oldest backups first", async () => {
     const store = new MemoryBlobStore();
     const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
-    const late = await repository.write(headOf({ createdAt: NOON + 5 }), chunksOf([]), endOf);
-    const early = await repository.write(headOf({ createdAt: NOON - 5 }), chunksOf([]), endOf);
+    const late = await repository.write(sampleHead({ createdAt: NOON + 5 }), chunksOf([]), sampleEnd);
+    const early = await repository.write(sampleHead({ createdAt: NOON - 5 }), chunksOf([]), sampleEnd);
     expect((await repository.list()).manifests.map(({ id }) => id)).toEqual([early.id, late.id]);
   });
 });

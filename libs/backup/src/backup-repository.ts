@@ -4,7 +4,7 @@ import type { BlobStore } from "./blobs/blob-store";
 import { BlobMissingError, BlobStoreError, BlobUnreadableError } from "./blobs/errors";
 import type { BackupKey } from "./backup-key";
 import { listBackups, type ListedBackup, type PartSizes } from "./backup-listing";
-import { ID_PREFIXES, partsOfName, type Part } from "./backup-names";
+import { ID_PREFIXES, parseBackupName, type Part } from "./backup-names";
 import { decodeData, encodeData } from "./data-file";
 import {
   BackupCorruptError,
@@ -14,15 +14,15 @@ import {
   BackupUnreadableError,
   NoSuchBackupError,
 } from "./errors";
-import { historiesOf, type History } from "./histories";
-import { inParallel, REQUESTS_AT_ONCE } from "./in-parallel";
+import { groupIntoHistories, type History } from "./histories";
+import { inParallel, CONCURRENT_REQUESTS_MAX } from "./in-parallel";
 import type { BackupLineage } from "./lineage";
 import {
   BACKUP_FORMAT,
   decodeManifest,
   encodeManifest,
   isBackupId,
-  keyOf,
+  keyOfBackup,
   MANIFEST_BYTES_MAX,
   notEncrypted,
   type BackupEnd,
@@ -33,8 +33,8 @@ import {
 } from "./manifest";
 import { decodeLineageBlob } from "./migrations/lineage-blob";
 import { SegmentDirectories } from "./piece-folders";
-import { spoiledIn } from "./removal-plan";
-import { coveredIn } from "./stream";
+import { unusableBackupIds } from "./removal-plan";
+import { findCoveredBackups } from "./stream";
 
 export interface BackupRepositoryOptions {
   /** The cluster whose backups are stored. */
@@ -156,7 +156,7 @@ export class BackupRepository {
   ): Promise<Manifest> {
     const { store } = this.dependencies;
     const { id, path } = head;
-    const key = keyOf({ id, encryption }, this.key);
+    const key = keyOfBackup({ id, encryption }, this.key);
     const reportWritten = (): void => progress({ phase: "write", bytes: counted.bytes });
     // At a low rate, minutes pass until the first frames are stored. Watchdogs must not take that for a standstill.
     const counted: HashingStream = new HashingStream(encodeData({ id, key }, withProgress(chunks, reportWritten)), reportWritten);
@@ -183,7 +183,7 @@ export class BackupRepository {
   sizesOf(manifest: Manifest): PartSizes {
     return {
       data: manifest.data.bytes,
-      manifest: encodeManifest(manifest, keyOf(manifest, this.key)).length,
+      manifest: encodeManifest(manifest, keyOfBackup(manifest, this.key)).length,
     };
   }
 
@@ -200,8 +200,8 @@ export class BackupRepository {
     }
   > {
     const contents = await this.loadAll(wantsTimestamps);
-    const covered = coveredIn(contents.manifests, spoiledIn(contents));
-    const histories = historiesOf(contents.manifests.filter((manifest) => !covered.has(manifest)));
+    const covered = findCoveredBackups(contents.manifests, unusableBackupIds(contents));
+    const histories = groupIntoHistories(contents.manifests.filter((manifest) => !covered.has(manifest)));
     const problems = contents.problems.filter(({ manifest }) => manifest === undefined || !covered.has(manifest));
     return {
       manifests: histories.flatMap(({ made }) => made),
@@ -241,7 +241,7 @@ export class BackupRepository {
       const results = await inParallel(toLoad, ([id, listed]) =>
         this.#load(listed, wantsTimestamps).catch((error: unknown): LoadResult => {
           // A server may fail for a single object. The next listing shows whether it works otherwise.
-          if (!(error instanceof BlobStoreError) || (failures += 1) >= REQUESTS_AT_ONCE) throw error;
+          if (!(error instanceof BlobStoreError) || (failures += 1) >= CONCURRENT_REQUESTS_MAX) throw error;
           return { problem: { id, error: new BackupUnreadableError(id, error.message, error) } };
         }),
       );
@@ -301,7 +301,7 @@ export class BackupRepository {
     fetched?: Promise<readonly Uint8Array[]>,
   ): AsyncGenerator<Uint8Array> {
     const { id, data, encryption } = manifest;
-    const key = keyOf(manifest, this.key);
+    const key = keyOfBackup(manifest, this.key);
     if (encryption === undefined && key !== undefined) throw notEncrypted(id);
     if (encryption !== undefined && key === undefined)
       throw new BackupKeyError(id, "it is encrypted: give its key as --encryption-key-file");
@@ -370,7 +370,7 @@ export class BackupRepository {
       [data ?? [], lineage ?? [], manifest ?? []].flat();
     // The clocks of the store and this process may differ. Data is old only if both say so.
     const safeNow = Math.min(now, maxOf([0, ...listing.flatMap(blobsOf).map(({ modifiedAt }) => modifiedAt)]));
-    let swept = await store.sweep(ORPHAN_MS, cluster, (name) => partsOfName(name)?.cluster === cluster);
+    let swept = await store.sweep(ORPHAN_MS, cluster, (name) => parseBackupName(name)?.cluster === cluster);
     for (const { name, modifiedAt } of listing.filter(({ manifest }) => !manifest).flatMap(blobsOf)) {
       if (safeNow - modifiedAt < ORPHAN_MS) continue;
       await store.delete(name);
@@ -419,7 +419,7 @@ export class BackupRepository {
             found: decodeLineageBlob(
               manifest,
               await this.#readSmallBlob(manifest, "lineage"),
-              keyOf(manifest, this.key),
+              keyOfBackup(manifest, this.key),
             ),
           }
         : {};

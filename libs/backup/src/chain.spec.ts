@@ -1,19 +1,19 @@
 import { clockJumps, byAge } from "./backup-order";
-import { chainOf, chainTo } from "./chain";
+import { requireChain, chainTo } from "./chain";
 import { NoSuchBackupError } from "./errors";
 import type { Manifest } from "./manifest";
-import { manifestOf, NOON } from "../testing/sample-backups";
+import { sampleManifest, NOON } from "../testing/sample-backups";
 
 const minutes = (count: number): number => NOON + count * 60_000;
-const full = manifestOf({ revision: 100, compactRevision: 40, createdAt: minutes(0), random: "0000000a" });
-const first = manifestOf({
+const full = sampleManifest({ revision: 100, compactRevision: 40, createdAt: minutes(0), random: "0000000a" });
+const first = sampleManifest({
   on: full,
   revision: 150,
   compactRevision: 40,
   createdAt: minutes(5),
   random: "0000000b",
 });
-const second = manifestOf({
+const second = sampleManifest({
   on: first,
   revision: 220,
   compactRevision: 150,
@@ -24,7 +24,7 @@ const second = manifestOf({
     { time: minutes(8), revision: 200 },
   ],
 });
-const again = manifestOf({ revision: 210, compactRevision: 160, createdAt: minutes(9), random: "0000000d" });
+const again = sampleManifest({ revision: 210, compactRevision: 160, createdAt: minutes(9), random: "0000000d" });
 const all = [again, second, full, first].toSorted(byAge);
 const ids = (chain: readonly Manifest[]): string[] =>
   chain.map(({ random: _, ...manifest }: Manifest & { random?: string }) => manifest.id);
@@ -47,7 +47,7 @@ describe("chainTo", () => {
 
   it("takes no earlier state if the revision of a time was compacted before the next backup", () => {
     const marks = [{ time: minutes(6), revision: 155 }];
-    const late = manifestOf({ revision: 210, compactRevision: 160, createdAt: minutes(9), marks });
+    const late = sampleManifest({ revision: 210, compactRevision: 160, createdAt: minutes(9), marks });
     const [backups, time] = [[full, first, late], minutes(7)];
     expect(() => chainTo(backups, { time })).toThrow("No backup has revision 155");
   });
@@ -76,13 +76,13 @@ describe("chainTo", () => {
     expect(chainTo([changed, first], "newest").chain).toEqual([changed]);
     const refounded = { ...first, clusterId: 0xddn };
     expect(chainTo([full, refounded], "newest").chain).toEqual([full]);
-    expect(() => chainOf([full, second], second.id)).toThrow(NoSuchBackupError);
+    expect(() => requireChain([full, second], second.id)).toThrow(NoSuchBackupError);
     expect(() => chainTo([], "newest")).toThrow("There are no backups");
   });
 
   describe("with several backups of one revision", () => {
     const at = (minute: number, appliedIndex: number, on?: Manifest, revision = 100): Manifest =>
-      manifestOf({ revision, appliedIndex, createdAt: minutes(minute), ...(on && { on }) });
+      sampleManifest({ revision, appliedIndex, createdAt: minutes(minute), ...(on && { on }) });
     const base = at(0, 20);
     const password = at(5, 21, base);
     const lease = at(10, 22, password);
@@ -107,7 +107,7 @@ describe("chainTo", () => {
   });
 
   it("accepts both backups that have the same parent", () => {
-    const fork = manifestOf({
+    const fork = sampleManifest({
       on: full,
       revision: 160,
       compactRevision: 40,
@@ -116,7 +116,7 @@ describe("chainTo", () => {
     });
     expect(chainTo([full, first, fork], { revision: 155 }).chain).toEqual([full, fork]);
     expect(chainTo([full, first, fork], { revision: 120 }).chain).toEqual([full, first]);
-    expect(chainOf([full, first, fork], first.id)).toMatchObject({
+    expect(requireChain([full, first, fork], first.id)).toMatchObject({
       chain: [full, first],
       revision: 150,
       id: first.id,
@@ -142,8 +142,8 @@ describe("chainTo", () => {
   });
 
   it("uses the highest revision as the newest, even if another clock was ahead", () => {
-    const ahead = manifestOf({ on: full, revision: 110, createdAt: minutes(1440), random: "00000020" });
-    const newest = manifestOf({ on: ahead, revision: 120, createdAt: minutes(10), random: "00000021" });
+    const ahead = sampleManifest({ on: full, revision: 110, createdAt: minutes(1440), random: "00000020" });
+    const newest = sampleManifest({ on: ahead, revision: 120, createdAt: minutes(10), random: "00000021" });
     const manifests = [newest, ahead, full].toSorted(byAge);
     expect(chainTo(manifests, "newest").revision).toBe(120);
     expect(chainTo(manifests, { time: minutes(11) }).revision).toBe(120);
@@ -162,7 +162,7 @@ describe("chainTo", () => {
       }));
       const random = at.toString(16).padStart(8, "0");
       const compactRevision = on?.compactRevision ?? revision;
-      manifests.push(manifestOf({ createdAt, revision, compactRevision, marks, random, ...(on && { on }) }));
+      manifests.push(sampleManifest({ createdAt, revision, compactRevision, marks, random, ...(on && { on }) }));
     }
     const found = chainTo(manifests, { time: minutes(5 * 3000) - 5000 });
     expect([found.revision, found.chain.length]).toEqual([100 + 60 * 3000 - 1, (3000 % 288) + 1]);

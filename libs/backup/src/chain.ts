@@ -1,5 +1,5 @@
 import { NoSuchBackupError } from "./errors";
-import { partsOfId, type BackupRecord, type Manifest, type RevisionTimestamp } from "./manifest";
+import { parseBackupId, type BackupRecord, type Manifest, type RevisionTimestamp } from "./manifest";
 import {
   chainInStream,
   endOf,
@@ -7,7 +7,7 @@ import {
   isInStream,
   linksInStream,
   segmentEndsOf,
-  streamsOf,
+  groupByStream,
   type BackupLink,
   type SegmentEnd,
 } from "./stream";
@@ -65,7 +65,7 @@ const SPANS_SHOWN_MAX = 8;
  * @throws {NoSuchBackupError} There is no such chain. The text lists the available revisions.
  */
 export function chainTo(manifests: readonly Manifest[], target: RestoreTarget): RestorePoint {
-  const links = [...linksOf(manifests).values()];
+  const links = [...chainLinksById(manifests).values()];
   const newest = links.at(-1)?.backup;
   if (newest === undefined) throw new NoSuchBackupError(noBackupsMessage(manifests));
   if (target !== "newest" && "time" in target) {
@@ -78,7 +78,7 @@ export function chainTo(manifests: readonly Manifest[], target: RestoreTarget): 
 }
 
 /** The chain that ends with this backup. @throws {NoSuchBackupError} The backup or a part of its chain is missing. */
-export function chainOf<B extends BackupRecord>(backups: readonly B[], id: string): BackupChain<B> {
+export function requireChain<B extends BackupRecord>(backups: readonly B[], id: string): BackupChain<B> {
   const chain = findChain(backups, id);
   if (chain === undefined) throw new NoSuchBackupError(`There is no backup ${id}`);
   return chain;
@@ -94,7 +94,7 @@ export function findChain<B extends BackupRecord>(
   id: string,
 ): BackupChain<B> | undefined {
   const last = backups.find((backup) => backup.id === id);
-  const links = linksOf(backups);
+  const links = chainLinksById(backups);
   if (last === undefined) return chainToMergedSegment(backups, [...links.values()], id);
   const link = links.get(id);
   if (link !== undefined) return chainToEnd(backups, { ...endOf(last), link }, last.revision);
@@ -110,7 +110,7 @@ function chainToMergedSegment<B extends BackupRecord>(
   links: readonly BackupLink<B>[],
   id: string,
 ): BackupChain<B> | undefined {
-  const { time, revision } = partsOfId(id) ?? {};
+  const { time, revision } = parseBackupId(id) ?? {};
   if (time === undefined || revision === undefined || id.includes("-full-")) return undefined;
   const distance = (end: SegmentEnd): number => Math.abs(Math.floor(end.time / 1000) * 1000 - time);
   const candidates = endsReaching(
@@ -125,8 +125,8 @@ function chainToMergedSegment<B extends BackupRecord>(
 }
 
 /** All states with which a restore can end, oldest first. @param backups Of one history. */
-export function endsOf<B extends BackupRecord>(backups: readonly B[]): RestorableEnd<B>[] {
-  return [...linksOf(backups).values()]
+export function restorableEnds<B extends BackupRecord>(backups: readonly B[]): RestorableEnd<B>[] {
+  return [...chainLinksById(backups).values()]
     .flatMap(restorableEndsOfLink)
     .sort((a, b) => a.revision - b.revision || a.index - b.index);
 }
@@ -181,10 +181,10 @@ export function listedIdOf({ chain, id }: BackupChain<BackupRecord>): string {
 }
 
 /** The backups that have a complete chain, by id. The map has the order of `backups`. */
-export function linksOf<B extends BackupRecord>(backups: readonly B[]): ReadonlyMap<string, BackupLink<B>> {
+export function chainLinksById<B extends BackupRecord>(backups: readonly B[]): ReadonlyMap<string, BackupLink<B>> {
   const byId = new Map(backups.map((backup) => [backup.id, backup]));
   const links = new Map<string, BackupLink<B> | undefined>();
-  for (const link of streamsOf(backups).flatMap(linksInStream)) links.set(link.backup.id, link);
+  for (const link of groupByStream(backups).flatMap(linksInStream)) links.set(link.backup.id, link);
   for (const backup of backups.filter((candidate) => !isInStream(candidate))) {
     const path: B[] = [];
     for (let current: B | undefined = backup; current !== undefined && !links.has(current.id); current = findParent(byId, current)) {
@@ -244,7 +244,7 @@ function nearestChain(
 
 /** The times of the revisions that these backups of one history can restore. */
 export function timelineOf(manifests: readonly Manifest[]): Timeline {
-  return timelineOfLinks([...linksOf(manifests).values()]);
+  return timelineOfLinks([...chainLinksById(manifests).values()]);
 }
 
 function timelineOfLinks(links: readonly BackupLink<Manifest>[]): Timeline {

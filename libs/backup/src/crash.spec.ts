@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DirectoryBlobStore } from "./blobs/directory-blob-store";
 import { BackupRepository } from "./backup-repository";
-import { chainOf } from "./chain";
+import { requireChain } from "./chain";
 import type { Manifest } from "./manifest";
-import { endOf, headOf, NOON } from "../testing/sample-backups";
+import { sampleEnd, sampleHead, NOON } from "../testing/sample-backups";
 
 /** Simulates a process that dies after some file system calls. Later calls don't happen, including those that clean up. */
 const life = { steps: Infinity };
@@ -54,8 +54,8 @@ function write(repository: BackupRepository, random: string, on?: Manifest): Pro
   const revision = (on?.revision ?? 0) + 10;
   const kind = on === undefined ? "full" : "incremental";
   const parent = on && { id: on.id, sha256: on.data.sha256 };
-  const head = headOf({ kind, parent, sinceRevision: on?.revision ?? 0, revision, random });
-  return repository.write(head, rows(), () => endOf({ revision }));
+  const head = sampleHead({ kind, parent, sinceRevision: on?.revision ?? 0, revision, random });
+  return repository.write(head, rows(), () => sampleEnd({ revision }));
 }
 
 function everyPath(directory: string): string[] {
@@ -94,7 +94,7 @@ describe.each<[string, (scene: Scene) => Promise<unknown>]>([
       expect(manifests.map(({ id }) => id)).toContain(full.id);
       for (const manifest of manifests) {
         await repository.verify(manifest);
-        chainOf(manifests, manifest.id);
+        requireChain(manifests, manifest.id);
       }
 
       for (const path of everyPath(place)) utimesSync(path, NOON / 1000, NOON / 1000);

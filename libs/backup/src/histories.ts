@@ -14,7 +14,7 @@
  */
 import { hexId, maxOf } from "@quorate/base";
 import {
-  ancestorIn,
+  findAncestor,
   isSameCluster,
   rankedBy,
   supersedes,
@@ -24,7 +24,7 @@ import {
 import { byAge } from "./backup-order";
 import type { Branch, ForkPoint } from "./lineage";
 import type { BackupRecord } from "./manifest";
-import { firstOriginIn, guessFork, oldestNoncesByCluster, timesWithoutBranch } from "./migrations/history-guesses";
+import { findFirstOrigin, guessFork, oldestNoncesByCluster, timesWithoutBranch } from "./migrations/history-guesses";
 
 export interface History<B extends BackupRecord> {
   /** The id shown to users and given in flags: the cluster id, then the lineage's `mark` (a nonce) and the number of rollbacks, if any. */
@@ -57,14 +57,14 @@ type MutableHistory<B extends BackupRecord> = { -readonly [field in keyof Histor
 export const FIRST_BRANCH: Branch = { rollbacks: 0, since: Infinity, forks: [] };
 
 /** Groups backups into histories. The last one is the one to restore. A history comes after its predecessors, because the agent of an abandoned site may go on making backups. Where that gives no order, the time of the last backup decides. */
-export function historiesOf<B extends BackupRecord>(
+export function groupIntoHistories<B extends BackupRecord>(
   backups: readonly B[],
   running?: RunningCluster,
 ): History<B>[] {
   const drafts = groupByBranch(backups.toSorted(byAge), running);
   const inherited = new Set<MutableHistory<B>>();
   for (const history of drafts) inheritFromSource(history, drafts, inherited);
-  const lastTimes = new Map(drafts.map((history) => [history, lastTimeOf(history)]));
+  const lastTimes = new Map(drafts.map((history) => [history, lastBackupTime(history)]));
   for (const history of drafts) {
     const reachable = new Set<History<B>>([history]);
     for (const successor of reachable) for (const other of drafts) if (isSuccessorOf(successor, other)) reachable.add(other);
@@ -97,7 +97,7 @@ export function branchesOf<H extends History<BackupRecord>>(
 }
 
 /** The time of its last backup; `Infinity` for a running cluster that has none yet. */
-export function lastTimeOf({ made }: History<BackupRecord>): number {
+export function lastBackupTime({ made }: History<BackupRecord>): number {
   return maxOf([made.at(-1)?.createdAt ?? Infinity, ...timesWithoutBranch(made)]);
 }
 
@@ -108,7 +108,7 @@ function groupByBranch<B extends BackupRecord>(sorted: readonly B[], running?: R
     const { clusterId, createdAt } = ownBackups[0]!;
     const { mark, branch } = historyKeyOf(ownBackups.find((backup) => backup.branch) ?? ownBackups[0]!);
     const newest = ownBackups.findLast(({ lineage }) => lineage !== undefined)?.lineage;
-    const lineage = { clusterId, ancestors: [], ...newest, mark, origin: firstOriginIn(ownBackups) };
+    const lineage = { clusterId, ancestors: [], ...newest, mark, origin: findFirstOrigin(ownBackups) };
     const since = Math.min(ownBackups.findLast((backup) => backup.branch)?.branch?.since ?? Infinity, createdAt);
     return newHistory(id, { lineage, branch: { ...branch, since } }, ownBackups);
   });
@@ -197,7 +197,7 @@ function* sourcesOf<B extends BackupRecord>(
     if (source !== undefined) yield [source, fork];
   }
   for (const ancestor of ancestors) {
-    const named = all.filter((candidate) => ancestorIn({ ancestors: [ancestor] }, candidate.lineage) !== undefined);
+    const named = all.filter((candidate) => findAncestor({ ancestors: [ancestor] }, candidate.lineage) !== undefined);
     const source = named.toSorted((a, b) => a.branch.rollbacks - b.branch.rollbacks).at(-1);
     if (source === undefined || isSameCluster(source.lineage, lineage)) continue;
     const fork = ancestor.fork ?? guessFork(ancestor, source.made, { since: branch.since, made });

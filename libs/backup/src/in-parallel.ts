@@ -1,5 +1,5 @@
 /** The maximum number of concurrent requests. They run in parallel because a remote store has a high latency. */
-export const REQUESTS_AT_ONCE = 16;
+export const CONCURRENT_REQUESTS_MAX = 16;
 
 /** Does `work` for several items at once. After a failure it starts no further one, and throws when the others have ended. */
 export async function inParallel<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
@@ -16,7 +16,7 @@ export async function inParallel<T, R>(items: readonly T[], work: (item: T) => P
       }
     }
   };
-  await Promise.all(Array.from({ length: REQUESTS_AT_ONCE }, runWorker));
+  await Promise.all(Array.from({ length: CONCURRENT_REQUESTS_MAX }, runWorker));
   if (failures.length > 0) throw failures[0];
   return results;
 }

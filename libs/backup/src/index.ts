@@ -1,16 +1,16 @@
-export { accessSidesOf } from "./access-point";
+export { findSurroundingBackups } from "./access-point";
 export { BackupCatalog } from "./backup-catalog";
 export { BackupKey } from "./backup-key";
-export { clustersIn } from "./backup-listing";
-export { partsOfName } from "./backup-names";
+export { listClusterNames } from "./backup-listing";
+export { parseBackupName } from "./backup-names";
 export { highestRevisionIn } from "./revision-jump";
 export { clockJumps } from "./backup-order";
 export { BackupRepository, type RepositoryProblem, type RepositoryProgress } from "./backup-repository";
 export {
-  chainOf,
+  requireChain,
   chainTo,
   findChain,
-  linksOf,
+  chainLinksById,
   listedIdOf,
   timelineOf,
   type BackupChain,
@@ -28,7 +28,7 @@ export {
   KeyFileError,
   NoSuchBackupError,
 } from "./errors";
-export { branchesOf, FIRST_BRANCH, historiesOf, lastTimeOf, type History } from "./histories";
+export { branchesOf, FIRST_BRANCH, groupIntoHistories, lastBackupTime, type History } from "./histories";
 export { inParallel } from "./in-parallel";
 export { judgeTarget, readJudged, type ListedTarget } from "./judge-target";
 export type { Branch } from "./lineage";
@@ -37,7 +37,7 @@ export {
   backupId,
   decodeManifest,
   isBackupId,
-  partsOfId,
+  parseBackupId,
   type BackupEnd,
   type BackupHead,
   type BackupKind,
@@ -49,10 +49,10 @@ export {
 export { planMerge } from "./merge-plan";
 export { mergeBackups, readChain, readEnd } from "./pieces";
 export { chainInStream, isSameStream, type BackupLink } from "./stream";
-export { planDiscard, planExpiry, spoiledIn } from "./removal-plan";
+export { planDiscard, planExpiry, unusableBackupIds } from "./removal-plan";
 export { rememberedBackupsAt, toRememberedBackups } from "./remembered-backups";
 export { requestForPlan } from "./request-for-plan";
-export { lackingIn, type RememberedBackup } from "./restore-doubts";
+export { findMissingBackup, type RememberedBackup } from "./restore-doubts";
 export {
   findHistory,
   HistoryChoiceError,
@@ -72,7 +72,7 @@ export * from "./blobs/errors";
 export { loadS3Bucket, locateBlobStore, openBlobStore } from "./blobs/open-blob-store";
 export { s3AddressProblem } from "./blobs/s3-address";
 export type { Failure as S3Failure, S3Bucket } from "./blobs/s3-bucket";
-export { S3_FILES, s3FilesIn, useS3Files, type S3Files } from "./blobs/s3-files";
+export { S3_FILES, s3FilesFromEnv, useS3Files, type S3Files } from "./blobs/s3-files";
 export { homeProfileFiles, readProfile as readS3Profile, useHomeProfileFiles } from "./blobs/s3-profile";
 export { s3Expiries } from "./blobs/s3-expiries";
 export * from "./continuity";

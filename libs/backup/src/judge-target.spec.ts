@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { NOON } from "../testing/sample-backups";
 import { SampleStream } from "../testing/sample-stream";
-import { accessSidesOf } from "./access-point";
+import { findSurroundingBackups } from "./access-point";
 import type { BackupChain } from "./chain";
 import { judgeTarget } from "./judge-target";
 import type { Manifest } from "./manifest";
@@ -51,7 +51,7 @@ async function outcomeOf(
     way && { ...way, chain: way.chain.map(({ id }) => id) };
   try {
     const plan = await judge();
-    const sides = accessSidesOf(plan, wish);
+    const sides = findSurroundingBackups(plan, wish);
     return [plan.point, sides?.earlier, sides?.later].map(shown);
   } catch (error) {
     const offers = error instanceof PointUnavailableError ? error.offers : [];

@@ -3,7 +3,7 @@
  * remember two full backups of each target.
  */
 import * as z from "zod";
-import { isBackupId, partsOfId } from "./manifest";
+import { isBackupId, parseBackupId } from "./manifest";
 
 const TEXT = z.string().max(4096);
 
@@ -46,9 +46,9 @@ export function fullsToRemember(ids: readonly string[]): string[] {
 
 /** Whether a target has lost its backups. Retention removes a full backup only after a later one was made. So a target is intact if it has one of the known full backups, or a later one. Older ones don't count: they may lie on the disk below a mount point. */
 export function hasLostBackups(knownFulls: readonly string[], ids: readonly string[]): boolean {
-  const newest = partsOfId(knownFulls.at(-1) ?? "") ?? { time: -Infinity, revision: 0 };
+  const newest = parseBackupId(knownFulls.at(-1) ?? "") ?? { time: -Infinity, revision: 0 };
   return !ids.filter(isFull).some((id) => {
-    const { time, revision } = partsOfId(id)!;
+    const { time, revision } = parseBackupId(id)!;
     return knownFulls.includes(id) || time >= newest.time || revision > newest.revision;
   });
 }

@@ -138,12 +138,12 @@ export function backupId(kind: BackupKind, createdAt: number, revision: number, 
 }
 
 /** Returns the time, to the second, and the revision that a backup id contains. */
-export function partsOfId(text: string): { readonly time: number; readonly revision: number } | undefined {
-  return isBackupId(text) ? { time: secondOfName(text), revision: Number(text.split("-")[1]) } : undefined;
+export function parseBackupId(text: string): { readonly time: number; readonly revision: number } | undefined {
+  return isBackupId(text) ? { time: parseTimeOfName(text), revision: Number(text.split("-")[1]) } : undefined;
 }
 
 /** Parses the time at the start of a backup id or of a segment directory's name, in milliseconds since 1970. */
-export function secondOfName(name: string): number {
+export function parseTimeOfName(name: string): number {
   return Date.parse(name.replace(/^(....)(..)(..)t(..)(..)(..)z.*/, "$1-$2-$3T$4:$5:$6Z"));
 }
 
@@ -189,7 +189,7 @@ export function decodeManifest(
   // Otherwise somebody without the key could replace an encrypted backup by an unencrypted one.
   if (encryption === undefined && key !== undefined) throw notEncrypted(name);
   const canAuthenticate = encryption === undefined || key !== undefined;
-  if (canAuthenticate && !isSealed(body, text.slice(newlineIndex + 1, -1), keyOf(manifest, key)))
+  if (canAuthenticate && !isSealed(body, text.slice(newlineIndex + 1, -1), keyOfBackup(manifest, key)))
     throw new BackupCorruptError(name, "its manifest was changed");
   if (manifest.id !== name) throw new BackupCorruptError(name, `its manifest is that of ${manifest.id}`);
   return wantsTimestamps(manifest, steps.length / NUMBERS_PER_TIMESTAMP)
@@ -198,7 +198,7 @@ export function decodeManifest(
 }
 
 /** Returns the one of `keys` with which a backup was encrypted. @throws {BackupKeyError} It is none of them. */
-export function keyOf(
+export function keyOfBackup(
   { id, encryption }: Pick<Manifest, "id" | "encryption">,
   keys: BackupKey | undefined,
 ): BackupKey | undefined {

@@ -1,5 +1,5 @@
 import type { BackupRecord } from "./manifest";
-import { changesIn, streamsOf, type InStream } from "./stream";
+import { incrementalsOf, groupByStream, type InStream } from "./stream";
 
 /** The number of segments in a merged backup of each level: about a minute of writes, and then an hour. */
 const SEGMENTS_PER_LEVEL = [60, 3600];
@@ -14,7 +14,7 @@ const MERGED_BYTES = 256 * 1024 * 1024;
 export function planMerge<B extends BackupRecord>(backups: readonly B[]): readonly InStream<B>[] {
   const activeStreamId = backups.at(-1)?.stream?.id;
   for (const segmentsMin of SEGMENTS_PER_LEVEL)
-    for (const changes of streamsOf(backups).map(changesIn)) {
+    for (const changes of groupByStream(backups).map(incrementalsOf)) {
       const run = firstRun(changes, segmentsMin, changes[0]?.stream.id === activeStreamId);
       if (run.length > 0) return run;
     }

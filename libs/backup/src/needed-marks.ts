@@ -1,8 +1,8 @@
 /** Finds the backups whose timestamps a restore needs. A month of continuous backup has 2.6 million timestamps, but only those around the restore point matter. For any other backup, the few that `coarseTimestamps` keeps give the same plan. */
 import { maxOf } from "@quorate/base";
-import { linksOf, SEGMENT_MATCH_MS } from "./chain";
-import { partsOfId, type Manifest } from "./manifest";
-import { spoiledIn, type TargetContents } from "./removal-plan";
+import { chainLinksById, SEGMENT_MATCH_MS } from "./chain";
+import { parseBackupId, type Manifest } from "./manifest";
+import { unusableBackupIds, type TargetContents } from "./removal-plan";
 import type { RestorePlan, RestoreWish } from "./restore-plan";
 
 /** The tolerance around a target time. It has an extra second, because an id gives its segment's time only to the second. */
@@ -19,7 +19,7 @@ export function needsTimestamps(
   plans: readonly RestorePlan[],
 ): (manifest: Manifest) => boolean {
   const { time, revision }: { time?: number; revision?: number } =
-    target === "newest" ? {} : "backup" in target ? (partsOfId(target.backup) ?? {}) : target;
+    target === "newest" ? {} : "backup" in target ? (parseBackupId(target.backup) ?? {}) : target;
   const revisions = [
     ...[revision, revisionAtTime],
     ...plans.flatMap(({ point }) => [point.revision, point.next?.revision]),
@@ -38,10 +38,10 @@ export function needsTimestamps(
 
 /** Returns the ids of merged backups whose first segments have lost their full backup. Coarse timestamps don't show where the restorable segments begin. */
 function partlyRestorableIds(contents: TargetContents<Manifest>): Set<string> {
-  const unusableIds = spoiledIn(contents);
+  const unusableIds = unusableBackupIds(contents);
   const links = contents.histories
     .flatMap(({ made }) => [made, made.filter(({ id }) => !unusableIds.has(id))])
-    .flatMap((backups) => [...linksOf(backups).values()]);
+    .flatMap((backups) => [...chainLinksById(backups).values()]);
   return new Set(
     links.flatMap(({ backup, oldestBase }) =>
       oldestBase && oldestBase.appliedIndex > backup.stream!.sinceIndex ? backup.id : [],

@@ -2,11 +2,11 @@ import { mkdtempDisposable, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { listed } from "../testing/blob-store.contract";
-import { endOf, headOf, NOON } from "../testing/sample-backups";
+import { sampleEnd, sampleHead, NOON } from "../testing/sample-backups";
 import { SampleStream } from "../testing/sample-stream";
 import { VersionedBlobStore } from "../testing/versioned-blob-store";
 import { BackupCatalog } from "./backup-catalog";
-import { clustersIn } from "./backup-listing";
+import { listClusterNames } from "./backup-listing";
 import { BackupRepository } from "./backup-repository";
 import { DirectoryBlobStore } from "./blobs/directory-blob-store";
 import { chainTo } from "./chain";
@@ -70,7 +70,7 @@ describe("the directories of pieces", () => {
     }
     await scene.round();
     await reader.sweep(stream.state.time);
-    expect(await clustersIn(store)).toEqual(["north"]);
+    expect(await listClusterNames(store)).toEqual(["north"]);
     expect(await scene.newest()).toBe(stream.state.index);
     const pieces = (await reader.list()).manifests.map((one) => one.stream!.pieces);
     expect(pieces.filter((count) => count > 1)).toEqual([3600, ...Array<number>(7).fill(60)]);
@@ -129,7 +129,7 @@ describe("the directories of pieces", () => {
   it("show the pieces of a stream whose full backup is lost", async () => {
     const scene = new Scene();
     const written = await scene.write(2);
-    expect(await clustersIn(scene.store)).toEqual(["north"]);
+    expect(await listClusterNames(scene.store)).toEqual(["north"]);
     expect((await scene.reader.list()).manifests).toEqual(written);
     expect(await scene.reader.find(written[1]!.id)).toEqual(written[1]);
   });
@@ -159,11 +159,11 @@ describe("the directories of pieces", () => {
   it("keep a slow write visible while later pieces are merged and removed", async () => {
     const scene = await begun();
     const rows = Promise.withResolvers<void>();
-    const head = headOf({ createdAt: NOON + 1, random: "ffffffff" });
+    const head = sampleHead({ createdAt: NOON + 1, random: "ffffffff" });
     const chunks = async function* (): AsyncGenerator<Uint8Array> {
       yield await rows.promise.then(() => new Uint8Array(1));
     };
-    const slow = scene.repository.write({ ...head, isUrgent: true }, chunks(), endOf);
+    const slow = scene.repository.write({ ...head, isUrgent: true }, chunks(), sampleEnd);
     await scene.write(61);
     for (const piece of (await scene.repository.list()).manifests.slice(1, 30))
       await scene.repository.remove(piece);
@@ -175,7 +175,7 @@ describe("the directories of pieces", () => {
 
   it("let the writer remove the data of a piece that has failed", async () => {
     const scene = new Scene();
-    const head = headOf();
+    const head = sampleHead();
     const failing = scene.repository.write({ ...head, isUrgent: true }, (async function* () {})(), () => {
       throw new Error("no end");
     });

@@ -14,7 +14,7 @@ import {
 } from "./manifest";
 import { isMergedAgain } from "./merge-plan";
 import { Prefetcher } from "./prefetcher";
-import { changesIn, endOf, isSameStream, type InStream } from "./stream";
+import { incrementalsOf, endOf, isSameStream, type InStream } from "./stream";
 
 const INDEX_BYTES = 8;
 
@@ -164,7 +164,7 @@ async function* readSegments(
     } catch (error) {
       if (!(error instanceof BackupRemovedError) || current > reached) throw error;
       removed.set(next.id, error);
-      backups = changesIn((await repository.list(() => false)).manifests).filter((backup) =>
+      backups = incrementalsOf((await repository.list(() => false)).manifests).filter((backup) =>
         isSameStream(backup, next),
       );
       prefetcher = new Prefetcher(repository, backups);

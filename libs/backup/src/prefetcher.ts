@@ -1,5 +1,5 @@
 import type { BackupRepository } from "./backup-repository";
-import { REQUESTS_AT_ONCE } from "./in-parallel";
+import { CONCURRENT_REQUESTS_MAX } from "./in-parallel";
 import type { BackupRecord } from "./manifest";
 
 /** The maximum of prefetched bytes in memory. Reading a larger backup takes much longer than its request's latency, so it isn't prefetched. */
@@ -31,7 +31,7 @@ export class Prefetcher implements Pick<BackupRepository, "read"> {
   #fetchAfter(position: number): void {
     const upcoming: BackupRecord[] = [];
     let bytes = 0;
-    for (const backup of this.chain.slice(position + 1, position + 1 + REQUESTS_AT_ONCE)) {
+    for (const backup of this.chain.slice(position + 1, position + 1 + CONCURRENT_REQUESTS_MAX)) {
       bytes += backup.data.bytes;
       if (bytes > BYTES_MAX) break;
       upcoming.push(backup);

@@ -1,4 +1,4 @@
-import { backupsOf, minutes, targetOf } from "../testing/sample-histories";
+import { sampleBranch, minutes, sampleTarget } from "../testing/sample-histories";
 import type { Manifest } from "./manifest";
 import { planDiscard, planExpiry } from "./removal-plan";
 
@@ -6,8 +6,8 @@ const DAY = 24 * 60;
 const revisions = (backups: readonly Manifest[]): number[] => backups.map(({ revision }) => revision);
 
 /** What the agent of a history removes with `--keep-last 1`. */
-function expired(id: string, ...contents: Parameters<typeof targetOf>): number[] {
-  const target = targetOf(...contents);
+function expired(id: string, ...contents: Parameters<typeof sampleTarget>): number[] {
+  const target = sampleTarget(...contents);
   const policy = { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
   return revisions(
     planExpiry(
@@ -20,15 +20,15 @@ function expired(id: string, ...contents: Parameters<typeof targetOf>): number[]
 }
 
 const A = { clusterId: 0xan };
-const ofA = backupsOf(A);
+const ofA = sampleBranch(A);
 const [oldest, old, full] = [ofA(5, -5), ofA(10, 0), ofA(20, 5)];
 const next = ofA(30, 10, full);
 const all = [oldest, old, full, next];
-const back = backupsOf(A, { rollbacks: 1, forks: [{ rollbacks: 0, index: 20, revision: 20 }] });
+const back = sampleBranch(A, { rollbacks: 1, forks: [{ rollbacks: 0, index: 20, revision: 20 }] });
 
 describe("an agent", () => {
   it("removes nothing of another cluster, however busy its own is", () => {
-    const ofB = backupsOf({ clusterId: 0xbn });
+    const ofB = sampleBranch({ clusterId: 0xbn });
     expect(expired("b", [...all, ofB(800, 20), ofB(900, 30)])).toEqual([800]);
   });
 
@@ -38,7 +38,7 @@ describe("an agent", () => {
   });
 
   it("leaves the source of a restore its last chain, and all of its backups if it lives on", () => {
-    const ofC = backupsOf(
+    const ofC = sampleBranch(
       { clusterId: 0xcn, origin: { ...A, index: 30, revision: 30 } },
       { since: minutes(20) },
     );
@@ -50,7 +50,7 @@ describe("an agent", () => {
 
   it("leaves an idle site what that has backed up after a recovery has replaced it", () => {
     const fork = { term: 1, index: 30, revision: 30 };
-    const recovered = backupsOf({ clusterId: 0xcn, ancestors: [{ ...A, fork, replacedAt: minutes(15) }] });
+    const recovered = sampleBranch({ clusterId: 0xcn, ancestors: [{ ...A, fork, replacedAt: minutes(15) }] });
     expect(expired("c", [full, next, recovered(1000, 20), ofA(30, 25)])).toEqual([20, 30]);
   });
 
@@ -61,13 +61,13 @@ describe("an agent", () => {
   });
 
   it("keeps a backup without a lineage that may be a namesake's", () => {
-    const [first, second] = [backupsOf({ ...A, mark: 1 }), backupsOf({ ...A, mark: 2 })];
+    const [first, second] = [sampleBranch({ ...A, mark: 1 }), sampleBranch({ ...A, mark: 2 })];
     const bare = { ...second(2, 1), lineage: undefined, branch: undefined };
     expect(expired("a-1", [first(10, 0), bare, second(3, 2), first(20, 5)])).toEqual([10]);
   });
 });
 
 it("a history that a person gives up leaves what another one inherits", () => {
-  const target = targetOf([...all, back(22, 20)]);
+  const target = sampleTarget([...all, back(22, 20)]);
   expect(revisions(planDiscard(target, [target.histories[0]!]))).toEqual([30]);
 });

@@ -1,7 +1,7 @@
 /** Decides which backups may be deleted from a target that may hold several histories. Nothing is deleted on a guess. */
 import { isSameCluster, supersedes } from "@quorate/lineage";
-import { linksOf } from "./chain";
-import { lastTimeOf, type History } from "./histories";
+import { chainLinksById } from "./chain";
+import { lastBackupTime, type History } from "./histories";
 import type { BackupRecord } from "./manifest";
 import { planRetention, type RetentionPolicy } from "./retention";
 
@@ -21,7 +21,7 @@ export interface TargetContents<B extends BackupRecord> {
 }
 
 /** Returns the ids of the backups whose manifests are intact, but whose data can't be used. */
-export function spoiledIn({ problems }: Pick<TargetContents<BackupRecord>, "problems">): Set<string> {
+export function unusableBackupIds({ problems }: Pick<TargetContents<BackupRecord>, "problems">): Set<string> {
   return new Set(problems.flatMap(({ id, manifest }) => (manifest === undefined ? [] : [id])));
 }
 
@@ -36,7 +36,7 @@ export function planExpiry<B extends BackupRecord>(
   policy: RetentionPolicy,
   now: number,
 ): B[] {
-  const unusableIds = spoiledIn(contents);
+  const unusableIds = unusableBackupIds(contents);
   const usable = ownHistory.backups.filter(({ id }) => !unusableIds.has(id));
   // An unusable backup must not make a usable one expire. But it may become usable again, for example from an archive storage class, so it still counts for the policy.
   const kept = new Set(planRetention(usable, policy, now).keep.map(({ backup }) => backup));
@@ -68,17 +68,17 @@ function protectionPredicate<B extends BackupRecord>(
   // Only a recovery proves that its source is gone. The source of a restore or of an old disk may still run, and just have made no backup yet.
   for (let current = ownHistory; current.source !== undefined; current = current.source.history) {
     const { lineage, made } = current.source.history;
-    const isSourceGone = supersedes(current.lineage, lineage) || lastTimeOf(ownHistory) - current.branch.since > SOURCE_GONE_AFTER_MS;
+    const isSourceGone = supersedes(current.lineage, lineage) || lastBackupTime(ownHistory) - current.branch.since > SOURCE_GONE_AFTER_MS;
     if (!isSourceGone || ownHistory.made.length === 0) for (const backup of current.source.history.backups) protectedBackups.add(backup);
     if (isSameCluster(current.lineage, lineage)) continue;
     // An idle site that a recovery has abandoned backs up the state of the fork, and would do so again after each removal.
     for (const backup of made) if (backup.createdAt > current.branch.since) protectedBackups.add(backup);
     if (supersedes(current.lineage, lineage)) continue;
-    const last = [...linksOf(made.filter(({ id }) => !unusableIds.has(id))).values()].at(-1);
+    const last = [...chainLinksById(made.filter(({ id }) => !unusableIds.has(id))).values()].at(-1);
     if (last !== undefined) protectedBackups.add(last.backup);
   }
   const unreadable = problems.filter(({ error, manifest }) => error.code === "backup-unreadable" && !manifest);
-  const links = unreadable.length === 0 ? undefined : linksOf(ownHistory.backups);
+  const links = unreadable.length === 0 ? undefined : chainLinksById(ownHistory.backups);
   const isClusterIdShared = ({ clusterId }: B): boolean =>
     new Set(histories.flatMap(({ lineage }) => (lineage.clusterId === clusterId ? [lineage.mark] : [])))
       .size > 1;
@@ -94,9 +94,9 @@ function protectionPredicate<B extends BackupRecord>(
 /** Returns `unwanted` without the backups that a remaining backup's chain needs, whether or not the unusable backups are counted. */
 function withoutNeededParents<B extends BackupRecord>(contents: TargetContents<B>, unwanted: Set<B>): B[] {
   const all = contents.histories.flatMap(({ made }) => made);
-  const unusableIds = spoiledIn(contents);
+  const unusableIds = unusableBackupIds(contents);
   const staying = all.filter((backup) => !unwanted.has(backup));
-  for (const links of [linksOf(all), linksOf(all.filter(({ id }) => !unusableIds.has(id)))]) {
+  for (const links of [chainLinksById(all), chainLinksById(all.filter(({ id }) => !unusableIds.has(id)))]) {
     const seen = new Set<B>();
     for (const { id } of staying)
       for (let link = links.get(id); link !== undefined && !seen.has(link.backup); link = link.before) {

@@ -1,4 +1,4 @@
-import { partsOfId } from "./manifest";
+import { parseBackupId } from "./manifest";
 import type { RestorePlan } from "./restore-plan";
 
 type ExactRequest =
@@ -7,6 +7,6 @@ type ExactRequest =
 
 /** Returns the request that selects exactly the state of a plan. A refusal offers such requests as alternatives. */
 export function requestForPlan({ point: { id, revision }, history }: RestorePlan): ExactRequest {
-  const isEndOfBackup = partsOfId(id)?.revision === revision;
+  const isEndOfBackup = parseBackupId(id)?.revision === revision;
   return isEndOfBackup ? { target: { backup: id } } : { history: history.id, target: { revision } };
 }

@@ -1,9 +1,9 @@
 /** Finds evidence that a planned restore would give another state than the one that was asked for. */
 import { maxOf } from "@quorate/base";
 import { clockJumps } from "./backup-order";
-import { linksOf, type RestorePoint } from "./chain";
-import { historiesOf, type History } from "./histories";
-import { partsOfId, secondOfName, type BackupRecord, type Manifest } from "./manifest";
+import { chainLinksById, type RestorePoint } from "./chain";
+import { groupIntoHistories, type History } from "./histories";
+import { parseBackupId, parseTimeOfName, type BackupRecord, type Manifest } from "./manifest";
 import type { TargetContents } from "./removal-plan";
 
 /** All that a listing of the target has shown. */
@@ -49,7 +49,7 @@ export const TIME_PRECISION_MS = 2000;
  *
  * @param isChosen An operator or the running cluster has named the history, so the backups of others don't count.
  */
-export function doubtOfNewest(
+export function findEvidenceOfLaterState(
   evidence: TargetEvidence,
   { head, point, isChosen }: { head: History<Manifest>; point: RestorePoint; isChosen: boolean },
   remembered: readonly RememberedBackup[],
@@ -61,7 +61,7 @@ export function doubtOfNewest(
   // Without its manifest a backup may be of any history. A clock may have been set back, so its revision counts too.
   const second = Math.floor(point.createdAt / 1000) * 1000;
   const mayBeLater = (id: string): boolean => {
-    const { time, revision } = partsOfId(id)!;
+    const { time, revision } = parseBackupId(id)!;
     return time > second || (time === second && revision >= point.revision) || revision > highest;
   };
   const isLater = ({ revision, appliedIndex }: BackupRecord): boolean =>
@@ -75,13 +75,13 @@ export function doubtOfNewest(
     const { rollbacks } = unverified.branch ?? head.branch;
     return rollbacks === head.branch.rollbacks ? isLater(unverified) : rollbacks > head.branch.rollbacks;
   });
-  const links = linksOf(head.backups);
+  const links = chainLinksById(head.backups);
   const withBrokenChain = head.backups.filter((backup) => isLater(backup) && !links.has(backup.id));
   const isLastBackupKnown = remembered.some(({ createdAt }) => createdAt !== undefined);
   const incomplete = isLastBackupKnown ? [] : unfinished.filter(mayBeLater);
-  const missingBackup = lackingIn(evidence, remembered, isChosen ? head : undefined);
+  const missingBackup = findMissingBackup(evidence, remembered, isChosen ? head : undefined);
   const later = [...unreadable, ...withBrokenChain].map(({ id }) => id).concat(incomplete);
-  const highestRevision = maxOf([missingBackup?.reach ?? 0, ...later.map((id) => partsOfId(id)!.revision)]);
+  const highestRevision = maxOf([missingBackup?.reach ?? 0, ...later.map((id) => parseBackupId(id)!.revision)]);
   if (unreadable.length > 0)
     return { reach: highestRevision, why: `A later state needs backup ${unreadable.at(-1)!.id}, which can't be read` };
   if (withBrokenChain.length > 0) {
@@ -99,7 +99,7 @@ export function doubtOfNewest(
   }
   const emptiedDirectory = isLastBackupKnown
     ? undefined
-    : evidence.emptyDirectories?.find((name) => secondOfName(name) > point.createdAt);
+    : evidence.emptyDirectories?.find((name) => parseTimeOfName(name) > point.createdAt);
   if (emptiedDirectory !== undefined)
     return {
       reach: Infinity,
@@ -118,7 +118,7 @@ function findUnrelatedWithOtherKey(
 ): BackupRecord | undefined {
   const unverified = problems.flatMap((problem) => problem.unverified ?? []);
   if (unverified.length === 0) return undefined;
-  const all = historiesOf([...histories.flatMap(({ made }) => made), ...unverified]);
+  const all = groupIntoHistories([...histories.flatMap(({ made }) => made), ...unverified]);
   const own = all.find(({ made }) => made.includes(head.made[0]!))!;
   return unrelatedTo(own, all).at(-1)?.made.at(-1);
 }
@@ -128,12 +128,12 @@ function findUnrelatedWithOtherKey(
  *
  * @param only The backups of other histories don't count.
  */
-export function lackingIn(
+export function findMissingBackup(
   { histories, problems }: TargetEvidence,
   remembered: readonly RememberedBackup[],
   only?: History<Manifest>,
 ): Doubt | undefined {
-  const others = problems.map(({ id }) => partsOfId(id)!);
+  const others = problems.map(({ id }) => parseBackupId(id)!);
   const missing = remembered.find(({ revision, history, createdAt = 0 }) => {
     if (only !== undefined && (history ?? (only.isReplaced ? "" : only.id)) !== only.id) return false;
     const backups = histories.filter(({ id }) => id === (history ?? id)).flatMap((candidate) => candidate.made);
@@ -153,7 +153,7 @@ export function lackingIn(
 }
 
 /** Says why `point` may not be the state at `time`. @param backups Of one history, oldest first. */
-export function doubtOfTime(
+export function explainTimeAmbiguity(
   backups: readonly Manifest[],
   point: RestorePoint,
   time: number,

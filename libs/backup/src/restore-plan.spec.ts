@@ -1,4 +1,4 @@
-import { backupsOf, minutes, targetOf } from "../testing/sample-histories";
+import { sampleBranch, minutes, sampleTarget } from "../testing/sample-histories";
 import { BackupKeyError } from "./errors";
 import type { RememberedBackup, TargetEvidence } from "./restore-doubts";
 import { HistoryChoiceError, planRestore, PointUnavailableError, type RestoreWish } from "./restore-plan";
@@ -20,7 +20,7 @@ function outcome(
 }
 
 const A = { clusterId: 0xan };
-const ofA = backupsOf(A);
+const ofA = sampleBranch(A);
 const [old, full] = [ofA(10, 0), ofA(20, 5)];
 const next = ofA(30, 10, full);
 const all = [old, full, next];
@@ -28,7 +28,7 @@ const at = (minute: number) => ({ target: { time: minutes(minute) } });
 
 describe("the plan of a restore", () => {
   it("needs a choice between clusters that ran at the same time, except for a named backup", () => {
-    const target = targetOf([...all, backupsOf({ clusterId: 0xbn })(25, 7)]);
+    const target = sampleTarget([...all, sampleBranch({ clusterId: 0xbn })(25, 7)]);
     for (const wish of [{}, at(1), { target: { revision: 25 } }])
       expect(outcome(target, wish)).toBe("choose");
     expect(outcome(target, { history: "b" })).toBe("b 25");
@@ -38,7 +38,7 @@ describe("the plan of a restore", () => {
   });
 
   it("needs a choice between unrelated clusters that ran one after the other, unless only one has the state", () => {
-    const target = targetOf([...all, backupsOf({ clusterId: 0xbn })(20, 15)]);
+    const target = sampleTarget([...all, sampleBranch({ clusterId: 0xbn })(20, 15)]);
     const wishes = [
       {},
       { target: { revision: 20 } },
@@ -58,8 +58,8 @@ describe("the plan of a restore", () => {
   });
 
   it("gives an abandoned history only for its own time, or for a revision that only it has", () => {
-    const back = backupsOf(A, { rollbacks: 1, forks: [{ rollbacks: 0, index: 10, revision: 10 }] });
-    const target = targetOf([...all, back(20, 15)]);
+    const back = sampleBranch(A, { rollbacks: 1, forks: [{ rollbacks: 0, index: 10, revision: 10 }] });
+    const target = sampleTarget([...all, back(20, 15)]);
     const wishes = [
       {},
       at(15),
@@ -75,13 +75,13 @@ describe("the plan of a restore", () => {
   });
 
   it("doesn't fall back to an abandoned history if the own backups of that time were removed", () => {
-    const pruned = backupsOf(A, { rollbacks: 1, since: minutes(15) })(50, 60);
-    expect(outcome(targetOf([...all, pruned]), at(30))).toBe("offer 50");
+    const pruned = sampleBranch(A, { rollbacks: 1, since: minutes(15) })(50, 60);
+    expect(outcome(sampleTarget([...all, pruned]), at(30))).toBe("offer 50");
   });
 
   it("refuses a revision that a history has used again but has no backup of", () => {
-    const back = backupsOf(A, { rollbacks: 1, forks: [{ rollbacks: 0, index: 10, revision: 10 }] });
-    const [target, wish] = [targetOf([...all, back(40, 15)]), { target: { revision: 25 } }];
+    const back = sampleBranch(A, { rollbacks: 1, forks: [{ rollbacks: 0, index: 10, revision: 10 }] });
+    const [target, wish] = [sampleTarget([...all, back(40, 15)]), { target: { revision: 25 } }];
     expect(outcome(target, wish)).toBe("offer 10 40");
     expect(outcome(target, { ...wish, history: "a" })).toBe("a 25");
   });
@@ -89,7 +89,7 @@ describe("the plan of a restore", () => {
   it("takes a revision from the source of a restore only if the restored cluster has jumped over it", () => {
     const restored = (hasJumped: boolean) => {
       const origin = { clusterId: A.clusterId, index: 10, revision: 10, hasJumped };
-      return targetOf([...all, backupsOf({ clusterId: 0xbn, ancestors: [], origin })(5000, 15)]);
+      return sampleTarget([...all, sampleBranch({ clusterId: 0xbn, ancestors: [], origin })(5000, 15)]);
     };
     const wish = { target: { revision: 25 } };
     expect(outcome(restored(true), wish)).toBe("a 25");
@@ -98,30 +98,30 @@ describe("the plan of a restore", () => {
 
   it("isn't held up by a backup of which only the lineage can't be read", () => {
     const later = ofA(15, 60);
-    const { problems } = targetOf([], [], [later]);
-    expect(outcome({ ...targetOf([...all, later]), problems })).toBe("a 30");
+    const { problems } = sampleTarget([], [], [later]);
+    expect(outcome({ ...sampleTarget([...all, later]), problems })).toBe("a 30");
   });
 
   it("doesn't take the backup of a member without a leader for the newest revision of its time", () => {
     const stale = { ...ofA(30, 20), isLeaderless: true };
-    const target = targetOf([...all, stale, ofA(50, 30)]);
+    const target = sampleTarget([...all, stale, ofA(50, 30)]);
     expect([outcome(target, at(15)), outcome(target, at(20))]).toEqual(["offer 30 50", "offer 30 50"]);
   });
 
   it("is spoiled only by what it needs, and then offers the newest state that is left", () => {
-    expect(outcome(targetOf(all, [old]))).toBe("a 30");
-    expect(outcome(targetOf(all, [], [old]))).toBe("a 30");
-    expect(outcome(targetOf(all, [next]))).toBe("offer 20");
-    expect(outcome(targetOf(all, [full]))).toBe("offer 10");
-    expect(outcome(targetOf(all, [], [next]))).toBe("offer 20");
-    expect(outcome(targetOf(all, [], [full]))).toBe("offer 10");
-    expect(outcome(targetOf(all, [], [next]), { target: { backup: full.id } })).toBe("a 20");
-    expect(outcome(targetOf(all, [old, full]))).toBe("offer");
+    expect(outcome(sampleTarget(all, [old]))).toBe("a 30");
+    expect(outcome(sampleTarget(all, [], [old]))).toBe("a 30");
+    expect(outcome(sampleTarget(all, [next]))).toBe("offer 20");
+    expect(outcome(sampleTarget(all, [full]))).toBe("offer 10");
+    expect(outcome(sampleTarget(all, [], [next]))).toBe("offer 20");
+    expect(outcome(sampleTarget(all, [], [full]))).toBe("offer 10");
+    expect(outcome(sampleTarget(all, [], [next]), { target: { backup: full.id } })).toBe("a 20");
+    expect(outcome(sampleTarget(all, [old, full]))).toBe("offer");
   });
 
   it("takes another chain to the same state, under the same id", () => {
     const again = ofA(30, 11);
-    const { point } = planRestore(targetOf([...all, again], [again]), { target: "newest" });
+    const { point } = planRestore(sampleTarget([...all, again], [again]), { target: "newest" });
     expect([point.id, point.chain]).toEqual([again.id, [full, next]]);
   });
 });
@@ -129,35 +129,35 @@ describe("the plan of a restore", () => {
 describe("evidence of a later state", () => {
   const last = ofA(40, 15, next);
   const ofOtherKey = (unverified: typeof last): TargetEvidence => ({
-    ...targetOf(all),
+    ...sampleTarget(all),
     problems: [{ id: unverified.id, error: new BackupKeyError(unverified.id, "another key"), unverified }],
   });
 
   it.each<[string, TargetEvidence, string]>([
-    ["a backup in the middle is gone", targetOf([old, full, last]), "offer 20"],
-    ["the newest manifest can't be read", targetOf([...all, last], [], [last]), "offer 30"],
+    ["a backup in the middle is gone", sampleTarget([old, full, last]), "offer 20"],
+    ["the newest manifest can't be read", sampleTarget([...all, last], [], [last]), "offer 30"],
     [
       "such a manifest is dated earlier, after a clock was set back",
-      targetOf(all, [], [ofA(40, 1)]),
+      sampleTarget(all, [], [ofA(40, 1)]),
       "offer 30",
     ],
-    ["such a manifest has the same revision", targetOf(all, [], [ofA(30, 12)]), "offer 30"],
-    ["the newest manifest is gone", { ...targetOf(all), unfinished: [last.id] }, "offer 30"],
+    ["such a manifest has the same revision", sampleTarget(all, [], [ofA(30, 12)]), "offer 30"],
+    ["the newest manifest is gone", { ...sampleTarget(all), unfinished: [last.id] }, "offer 30"],
     [
       "later pieces are gone",
-      { ...targetOf(all), emptyDirectories: [`${last.id.slice(0, 16)}-single-0`] },
+      { ...sampleTarget(all), emptyDirectories: [`${last.id.slice(0, 16)}-single-0`] },
       "offer 30",
     ],
     [
       "an earlier folder has got no piece",
-      { ...targetOf(all), emptyDirectories: [`${old.id.slice(0, 16)}-single-0`] },
+      { ...sampleTarget(all), emptyDirectories: [`${old.id.slice(0, 16)}-single-0`] },
       "a 30",
     ],
     ["a later backup has another key", ofOtherKey(last), "offer 30"],
-    ["a fuller cluster had another key", ofOtherKey(backupsOf({ clusterId: 0xbn })(99, -5)), "offer 30"],
-    ["an unrelated cluster had another key", ofOtherKey(backupsOf({ clusterId: 0xbn })(5, -5)), "offer 30"],
+    ["a fuller cluster had another key", ofOtherKey(sampleBranch({ clusterId: 0xbn })(99, -5)), "offer 30"],
+    ["an unrelated cluster had another key", ofOtherKey(sampleBranch({ clusterId: 0xbn })(5, -5)), "offer 30"],
     ["only an older backup has another key", ofOtherKey(ofA(5, -5)), "a 30"],
-    ["only an older manifest is gone", { ...targetOf(all), unfinished: [ofA(5, -5).id] }, "a 30"],
+    ["only an older manifest is gone", { ...sampleTarget(all), unfinished: [ofA(5, -5).id] }, "a 30"],
   ])("decides if %s", (_what, target, expected) => {
     expect(outcome(target)).toBe(expected);
     expect(outcome(target, { target: { backup: full.id } })).toBe("a 20");
@@ -165,7 +165,7 @@ describe("evidence of a later state", () => {
 
   it("comes from what agents and members remember", () => {
     const agent = "m2";
-    const given = (known: RememberedBackup, wish = {}) => outcome(targetOf(all), wish, known);
+    const given = (known: RememberedBackup, wish = {}) => outcome(sampleTarget(all), wish, known);
     expect(given({ agent, revision: 30 })).toBe("a 30");
     expect(given({ agent, revision: 31 })).toBe("offer 30");
     expect(given({ agent, revision: 31 }, { history: "a" })).toBe("offer 30");
@@ -176,16 +176,16 @@ describe("evidence of a later state", () => {
   });
 
   it("isn't hidden by the higher revisions of another history", () => {
-    const ofB = backupsOf({ clusterId: 0xbn });
-    const target = targetOf([...all, ofB(99, 1)], [], [ofB(98, 0)]);
+    const ofB = sampleBranch({ clusterId: 0xbn });
+    const target = sampleTarget([...all, ofB(99, 1)], [], [ofB(98, 0)]);
     expect(outcome(target, { history: "a" }, { agent: "m2", revision: 31, history: "a" })).toBe("offer 30");
   });
 
   it("is no backup that the running agent hasn't finished", () => {
     const known = { agent: "m1", revision: 30, createdAt: next.createdAt };
-    expect(outcome({ ...targetOf(all), unfinished: [last.id] }, {}, known)).toBe("a 30");
+    expect(outcome({ ...sampleTarget(all), unfinished: [last.id] }, {}, known)).toBe("a 30");
     const finished = { ...known, revision: 40, createdAt: last.createdAt };
-    expect(outcome({ ...targetOf(all), unfinished: [last.id] }, {}, finished)).toBe("offer 30");
+    expect(outcome({ ...sampleTarget(all), unfinished: [last.id] }, {}, finished)).toBe("offer 30");
   });
 });
 
@@ -194,7 +194,7 @@ describe("a restore to a time", () => {
     { time: minutes(12), revision: 30 },
     { time: minutes(12) + 1000, revision: 35 },
   ];
-  const target = targetOf([...all, { ...ofA(40, 15, next), marks }]);
+  const target = sampleTarget([...all, { ...ofA(40, 15, next), marks }]);
 
   it.each([
     ["while nothing was written", minutes(11), "a 30"],
@@ -213,7 +213,7 @@ describe("a restore to a time", () => {
 
   it("refuses a time that a clock has passed twice", () => {
     const again = [ofA(40, 3), ofA(40, 20)];
-    expect(outcome(targetOf([...all, ...again]), at(7))).toMatch(/^offer/);
-    expect(outcome(targetOf([...all, ...again]), at(15))).toBe("a 40");
+    expect(outcome(sampleTarget([...all, ...again]), at(7))).toMatch(/^offer/);
+    expect(outcome(sampleTarget([...all, ...again]), at(15))).toBe("a 40");
   });
 });

@@ -1,11 +1,11 @@
 /** The restore planner. It chooses the history and the backups that give exactly the requested state. If there is any evidence of a later or different state, it refuses, and lists the states that an operator may choose instead. */
-import { ancestorIn, isSameCluster, type ClusterIdentity, type Origin } from "@quorate/lineage";
+import { findAncestor, isSameCluster, type ClusterIdentity, type Origin } from "@quorate/lineage";
 import {
   chainTo,
   chainToEnd,
-  endsOf,
+  restorableEnds,
   findChain,
-  linksOf,
+  chainLinksById,
   timelineOf,
   type RestorePoint,
   type RestoreTarget,
@@ -14,11 +14,11 @@ import { NoSuchBackupError } from "./errors";
 import type { History } from "./histories";
 import type { Manifest } from "./manifest";
 import { possibleLinks } from "./migrations/history-guesses";
-import { spoiledIn } from "./removal-plan";
+import { unusableBackupIds } from "./removal-plan";
 import {
-  doubtOfNewest,
-  doubtOfTime,
-  lackingIn,
+  findEvidenceOfLaterState,
+  explainTimeAmbiguity,
+  findMissingBackup,
   unrelatedTo,
   type Doubt,
   type RememberedBackup,
@@ -85,7 +85,7 @@ export function planRestore(
   const namedProblem = isNamed ? problems.find(({ id }) => id === target.backup && !isListed(id)) : undefined;
   if (namedProblem !== undefined) throw namedProblem.error;
   const isChosen = request.history !== undefined;
-  const missingBackup = lackingIn(contents, remembered, isChosen ? head : undefined);
+  const missingBackup = findMissingBackup(contents, remembered, isChosen ? head : undefined);
   const needsKey = problems.some(({ error }) => error.code === "backup-key");
   const withHints = (why: string): string =>
     [why, missingBackup?.why ?? [], needsKey ? "Some backups need another key" : []].flat().join(". ");
@@ -136,7 +136,7 @@ function planNewest(
       "Unrelated clusters of this name have made backups. The newest may have begun on an emptied disk",
       histories,
     );
-  if (linksOf(head.backups).size === 0) {
+  if (chainLinksById(head.backups).size === 0) {
     const why =
       scope.length === 1
         ? "There is no full backup"
@@ -145,7 +145,7 @@ function planNewest(
   }
   const point = chainTo(head.backups, "newest");
   const plan = avoidUnusableBackups(contents, { point, history: historyOfPoint(histories, point) });
-  const doubt = doubtOfNewest(contents, { head, point, isChosen }, remembered);
+  const doubt = findEvidenceOfLaterState(contents, { head, point, isChosen }, remembered);
   if (doubt !== undefined) throw new PointUnavailableError(doubt.why, [plan], doubt);
   return plan;
 }
@@ -173,7 +173,7 @@ function planPast(
     return avoidUnusableBackups(contents, { point, history }, true);
   }
   const plan = avoidUnusableBackups(contents, { point, history });
-  const why = doubtOfTime(history.made, point, target.time);
+  const why = explainTimeAmbiguity(history.made, point, target.time);
   if (why === undefined) return plan;
   const { next } = point;
   const later = next && unlessMissing(() => planPast(contents, [history], true, { revision: next.revision }));
@@ -206,10 +206,10 @@ function nearestTo(
   scope: readonly History<Manifest>[],
   target: Exclude<RestoreTarget, "newest">,
 ): RestorePlan[] {
-  const unusableIds = spoiledIn(contents);
+  const unusableIds = unusableBackupIds(contents);
   const { backups } = "time" in target ? historyAt(scope, target.time) : scope[0]!;
   const usable = backups.filter(({ id }) => !unusableIds.has(id));
-  const ends = endsOf(usable);
+  const ends = restorableEnds(usable);
   const isAfter = (end: (typeof ends)[number]): boolean =>
     "time" in target ? end.time > target.time : end.revision > target.revision;
   return [ends.findLast((end) => !isAfter(end)), ends.find(isAfter)].flatMap((end) => {
@@ -286,7 +286,7 @@ function mayHaveReusedRevision(head: History<Manifest>, other: History<Manifest>
     if (current.source.history === other) return false;
   if (current.lineage.origin?.hasJumped === true && !isSameCluster(current.lineage, other.lineage)) return false;
   // A recovery skips the revisions that it has lost. Without `nextRevision`, it isn't known to have used any of them.
-  const replaced = ancestorIn(current.lineage, other.lineage);
+  const replaced = findAncestor(current.lineage, other.lineage);
   return replaced === undefined || revision >= (replaced.nextRevision ?? Infinity);
 }
 
@@ -319,11 +319,11 @@ function historyOfPoint(histories: readonly History<Manifest>[], { chain }: Rest
  */
 function avoidUnusableBackups(contents: TargetEvidence, plan: RestorePlan, isByRevision = false): RestorePlan {
   const { point, history } = plan;
-  const unusableIds = spoiledIn(contents);
+  const unusableIds = unusableBackupIds(contents);
   const bad = point.chain.find(({ id }) => unusableIds.has(id));
   if (bad === undefined) return plan;
   const usable = history.made.filter(({ id }) => !unusableIds.has(id));
-  const restorable = linksOf(usable);
+  const restorable = chainLinksById(usable);
   const strategies = [
     () => findChain(usable, point.id),
     () => chainTo(usable, { revision: point.revision }),
@@ -361,10 +361,10 @@ function planNewestUsable(
   scope: readonly History<Manifest>[],
   revision: number,
 ): RestorePlan[] {
-  const unusableIds = spoiledIn(contents);
+  const unusableIds = unusableBackupIds(contents);
   for (const { backups } of scope) {
     const usable = backups.filter(({ id }) => !unusableIds.has(id));
-    const ends = [...linksOf(usable).values()].map(({ backup }) => backup);
+    const ends = [...chainLinksById(usable).values()].map(({ backup }) => backup);
     const last = ends.findLast((backup) => backup.revision <= revision) ?? ends.at(-1);
     if (last === undefined) continue;
     const chain = findChain(usable, last.id)!;

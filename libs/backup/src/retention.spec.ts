@@ -2,14 +2,14 @@ import * as fc from "fast-check";
 import type { Manifest } from "./manifest";
 import { byAge } from "./backup-order";
 import { planRetention, type RetentionPlan, type RetentionPolicy } from "./retention";
-import { manifestOf, NOON } from "../testing/sample-backups";
+import { sampleManifest, NOON } from "../testing/sample-backups";
 
 const NONE: RetentionPolicy = { last: 0, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
 const HOUR = 60 * 60 * 1000;
 
 /** A full backup made `hours` before noon. */
 function aged(hours: number): Manifest {
-  return manifestOf({
+  return sampleManifest({
     createdAt: NOON - hours * HOUR,
     revision: 10_000 - hours,
     random: hours.toString(16).padStart(8, "0"),
@@ -41,8 +41,8 @@ describe("planRetention", () => {
 
   it("keeps the parents of kept backups", () => {
     const full = aged(3);
-    const first = manifestOf({ on: full, createdAt: NOON - 2 * HOUR, revision: 20_000, random: "00000011" });
-    const second = manifestOf({ on: first, createdAt: NOON - HOUR, revision: 30_000, random: "00000012" });
+    const first = sampleManifest({ on: full, createdAt: NOON - 2 * HOUR, revision: 20_000, random: "00000011" });
+    const second = sampleManifest({ on: first, createdAt: NOON - HOUR, revision: 30_000, random: "00000012" });
     const planned = plan([second, aged(9), first, full], { ...NONE, last: 1 });
     expect(planned.keep.map(({ backup, because }) => [backup.id, because])).toEqual([
       [full.id, ["newest", "needed"]],
@@ -55,20 +55,20 @@ describe("planRetention", () => {
   it("keeps the newest full backup, even if a newer one has another parent", () => {
     const full = aged(3);
     const newerFull = aged(2);
-    const newest = manifestOf({ on: full, createdAt: NOON - HOUR, revision: 20_000, random: "00000011" });
+    const newest = sampleManifest({ on: full, createdAt: NOON - HOUR, revision: 20_000, random: "00000011" });
     const planned = plan([full, newerFull, newest], NONE);
     expect(planned.drop).toEqual([]);
   });
 
   it("doesn't count a backup with a gap in its chain in place of a restorable one", () => {
     const full = aged(9);
-    const missing = manifestOf({
+    const missing = sampleManifest({
       on: full,
       createdAt: NOON - 2 * HOUR,
       revision: 20_000,
       random: "00000011",
     });
-    const broken = manifestOf({ on: missing, createdAt: NOON - HOUR, revision: 30_000, random: "00000012" });
+    const broken = sampleManifest({ on: missing, createdAt: NOON - HOUR, revision: 30_000, random: "00000012" });
     const planned = plan([broken, full], { ...NONE, last: 1, hourly: 1 });
     expect(planned.keep.map(({ backup }) => backup.id)).toEqual([full.id]);
     expect(planned.drop).toEqual([broken]);
@@ -76,8 +76,8 @@ describe("planRetention", () => {
   });
 
   it("keeps the newest backup, and doesn't replace it by one whose clock was ahead", () => {
-    const ahead = manifestOf({ createdAt: NOON + 24 * HOUR, revision: 20_000, random: "00000021" });
-    const newest = manifestOf({ createdAt: NOON, revision: 20_010, random: "00000022" });
+    const ahead = sampleManifest({ createdAt: NOON + 24 * HOUR, revision: 20_000, random: "00000021" });
+    const newest = sampleManifest({ createdAt: NOON, revision: 20_010, random: "00000022" });
     const planned = plan([aged(1), ahead, newest], { ...NONE, last: 2 });
     expect(planned.keep.map(({ backup, because }) => [backup.id, because])).toEqual([
       [aged(1).id, ["last"]],
@@ -110,7 +110,7 @@ describe("planRetention", () => {
             revision: 10 + at,
             random: at.toString(16).padStart(8, "0"),
           };
-          manifests.push(manifestOf(on === undefined ? fields : { ...fields, on }));
+          manifests.push(sampleManifest(on === undefined ? fields : { ...fields, on }));
         }
         const { keep, drop } = plan(manifests, policy);
         const kept = new Set(keep.map(({ backup }) => backup.id));

@@ -1,6 +1,6 @@
-import { linksOf } from "./chain";
+import { chainLinksById } from "./chain";
 import type { BackupRecord } from "./manifest";
-import { streamsOf } from "./stream";
+import { groupByStream } from "./stream";
 
 /**
  * How many backups to keep; 0: none. For example, `daily: 7` keeps the last backup of a day for the last seven days that have one.
@@ -60,7 +60,7 @@ export function planRetention<B extends BackupRecord>(
     if (known === undefined) reasons.set(backup.id, new Set([reason]));
     else known.add(reason);
   };
-  const usable = linksOf(backups);
+  const usable = chainLinksById(backups);
   const candidates = usable.size > 0 ? newestFirst.filter(({ id }) => usable.has(id)) : newestFirst;
   if (usable.size === 0) for (const backup of candidates) keep(backup, "newest");
   keep(candidates[0], "newest");
@@ -108,7 +108,7 @@ export function planRetention<B extends BackupRecord>(
 
 /** Returns the backups that a restore to any time since `start` needs. Those after a gap stay too: a listing may have missed a backup, and the newest segments may be waiting for their full backup. */
 function streamedSince<B extends BackupRecord>(backups: readonly B[], start: number): B[] {
-  return streamsOf(backups).flatMap((stream) => {
+  return groupByStream(backups).flatMap((stream) => {
     if (stream.every(({ createdAt }) => createdAt < start)) return [];
     const fulls = stream.filter(({ kind }) => kind === "full");
     const base = fulls.findLast(({ createdAt }) => createdAt <= start) ?? fulls[0];

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { SampleStream, type SampleState } from "../testing/sample-stream";
 import { BackupCatalog } from "./backup-catalog";
-import { chainOf, chainTo } from "./chain";
+import { requireChain, chainTo } from "./chain";
 import { planMerge } from "./merge-plan";
 import { mergeBackups } from "./pieces";
 import { planRetention } from "./retention";
@@ -121,7 +121,7 @@ it("loses no restorable point of a stream, wherever its agent is killed", async 
           (_, at) => at === 0 || at % stride === pick % stride,
         ))
           if (
-            [chainTo(manifests, { time }), chainOf(manifests, id)].some(
+            [chainTo(manifests, { time }), requireChain(manifests, id)].some(
               (point) => point.index !== index || point.revision !== revision,
             )
           )

@@ -1,14 +1,14 @@
 import { MemoryBlobStore } from "../testing/memory-blob-store";
-import { manifestOf, NOON } from "../testing/sample-backups";
+import { sampleManifest, NOON } from "../testing/sample-backups";
 import { SampleStream } from "../testing/sample-stream";
 import { BackupCatalog } from "./backup-catalog";
 import { BackupKey } from "./backup-key";
-import { chainOf, chainTo } from "./chain";
+import { requireChain, chainTo } from "./chain";
 import type { Manifest } from "./manifest";
 import { planMerge } from "./merge-plan";
 import { mergeBackups } from "./pieces";
 import { planRetention } from "./retention";
-import { chainInStream, coveredIn, isInStream } from "./stream";
+import { chainInStream, findCoveredBackups, isInStream } from "./stream";
 
 const HOUR_MS = 3_600_000;
 
@@ -42,7 +42,7 @@ function afterPiecesAreListed(store: MemoryBlobStore, act: () => Promise<unknown
 function inStream(
   since: number | undefined,
   index: number,
-  fields: Parameters<typeof manifestOf>[0] = {},
+  fields: Parameters<typeof sampleManifest>[0] = {},
 ): Manifest {
   const stream = {
     id: "00000000000000aa",
@@ -50,7 +50,7 @@ function inStream(
     pieces: index - (since ?? index - 1),
     ...fields.stream,
   };
-  const manifest = manifestOf({
+  const manifest = sampleManifest({
     revision: index,
     appliedIndex: index,
     createdAt: NOON + 1000 * index,
@@ -86,11 +86,11 @@ describe("a stream of backups", () => {
     await merge();
     expect(await points()).toMatchObject(before);
     for (const { id, index, revision } of before) {
-      const point = chainOf(await listed(), id);
+      const point = requireChain(await listed(), id);
       expect([point.id, point.revision, await stream.restore(point)]).toEqual([id, revision, index]);
     }
     const yesterday = written[2]!.id.replace("20261123", "20261122");
-    await expect(async () => chainOf(await listed(), yesterday)).rejects.toThrow("There is no backup");
+    await expect(async () => requireChain(await listed(), yesterday)).rejects.toThrow("There is no backup");
   });
 
   it("keeps its key when it is merged after a rotation", async () => {
@@ -154,14 +154,14 @@ describe("a stream of backups", () => {
   it("never continues another stream of its cluster", () => {
     const other = inStream(10, 20, { stream: { id: "00000000000000bb", sinceIndex: 10, pieces: 1 } });
     expect(chainTo([inStream(undefined, 10), other], "newest").revision).toBe(10);
-    expect(() => chainOf([inStream(undefined, 10), other], other.id)).toThrow(
+    expect(() => requireChain([inStream(undefined, 10), other], other.id)).toThrow(
       "a backup before it is missing",
     );
   });
 
   it("keeps exactly one of two merges of the same pieces, whoever looks", () => {
     const [one, other] = [inStream(10, 20), inStream(10, 20, { random: "00000002" })];
-    expect([...coveredIn([one, other]), ...coveredIn([other, one])]).toEqual([other, other]);
+    expect([...findCoveredBackups([one, other]), ...findCoveredBackups([other, one])]).toEqual([other, other]);
   });
 });
 
@@ -178,7 +178,7 @@ describe("planMerge", () => {
     ["leaves hours alone", pieces(1, 100, 3600), []],
     ["stops at 256 MiB", pieces(1, 60, 60, 100 << 20), [1, 181]],
     ["merges what lies before a hole, and nothing across it", [...pieces(1, 3), ...pieces(5, 70)], [1, 4]],
-    ["merges the rest of a stream that has ended", [...pieces(1, 3), manifestOf({ revision: 9 })], [1, 4]],
+    ["merges the rest of a stream that has ended", [...pieces(1, 3), sampleManifest({ revision: 9 })], [1, 4]],
   ])("%s", (_, backups, range) => {
     const parts = planMerge(backups);
     expect(parts.length > 0 ? [parts[0]!.sinceRevision, parts.at(-1)!.revision] : []).toEqual(range);

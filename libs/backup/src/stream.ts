@@ -25,7 +25,7 @@ export function isInStream<B extends BackupRecord>(backup: B): backup is InStrea
 }
 
 /** Groups backups by stream. Each group is sorted by applied index. */
-export function streamsOf<B extends BackupRecord>(backups: readonly B[]): InStream<B>[][] {
+export function groupByStream<B extends BackupRecord>(backups: readonly B[]): InStream<B>[][] {
   const streams = new Map<string, InStream<B>[]>();
   for (const backup of backups.filter(isInStream)) {
     const name = `${backup.clusterId} ${backup.stream.id}`;
@@ -39,14 +39,14 @@ export function streamsOf<B extends BackupRecord>(backups: readonly B[]): InStre
  *
  * @param unusableIds The ids of backups whose data can't be used. They cover nothing.
  */
-export function coveredIn<B extends BackupRecord>(
+export function findCoveredBackups<B extends BackupRecord>(
   backups: readonly B[],
   unusableIds: ReadonlySet<string> = new Set(),
 ): ReadonlySet<B> {
   const covered = new Set<B>();
-  for (const stream of streamsOf(backups)) {
+  for (const stream of groupByStream(backups)) {
     let coveredIndex = 0;
-    const widestFirst = changesIn(stream).sort(
+    const widestFirst = incrementalsOf(stream).sort(
       (a, b) =>
         a.stream.sinceIndex - b.stream.sinceIndex ||
         b.appliedIndex - a.appliedIndex ||
@@ -60,16 +60,16 @@ export function coveredIn<B extends BackupRecord>(
   return covered;
 }
 
-export function changesIn<B extends BackupRecord>(stream: readonly B[]): B[] {
+export function incrementalsOf<B extends BackupRecord>(stream: readonly B[]): B[] {
   return stream.filter(({ kind }) => kind === "incremental");
 }
 
-/** The links of the restorable backups of one stream. @param stream From {@link streamsOf}, without covered backups. */
+/** The links of the restorable backups of one stream. @param stream From {@link groupByStream}, without covered backups. */
 export function linksInStream<B extends BackupRecord>(stream: readonly InStream<B>[]): BackupLink<B>[] {
   const fulls = stream.filter(({ kind }) => kind === "full");
   const links: BackupLink<B>[] = fulls.map((backup) => ({ backup, before: undefined, length: 1 }));
   let previous: BackupLink<B> | undefined;
-  for (const backup of changesIn(stream)) {
+  for (const backup of incrementalsOf(stream)) {
     const { sinceIndex } = backup.stream;
     const first = fulls.findIndex(({ appliedIndex }) => appliedIndex >= sinceIndex);
     const last = fulls.findLastIndex(({ appliedIndex }) => appliedIndex <= backup.appliedIndex);
@@ -98,11 +98,11 @@ export function chainInStream<B extends BackupRecord>(
   anyOfStream: B,
   index: number,
 ): B[] | undefined {
-  const [stream = []] = streamsOf(backups.filter((backup) => isSameStream(backup, anyOfStream)));
+  const [stream = []] = groupByStream(backups.filter((backup) => isSameStream(backup, anyOfStream)));
   const base = stream.findLast(({ kind, appliedIndex }) => kind === "full" && appliedIndex <= index);
   if (base === undefined) return undefined;
   const chain: B[] = [base];
-  for (const backup of changesIn(stream)) {
+  for (const backup of incrementalsOf(stream)) {
     const reachedIndex = chain.at(-1)!.appliedIndex;
     if (reachedIndex < index && backup.stream.sinceIndex <= reachedIndex && backup.appliedIndex > reachedIndex) chain.push(backup);
   }

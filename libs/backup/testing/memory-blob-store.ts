@@ -1,4 +1,4 @@
-import { copyOf } from "@quorate/base";
+import { copyBytes } from "@quorate/base";
 import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "../src/blobs/blob-store";
 import { BlobExistsError, BlobMissingError } from "../src/blobs/errors";
 
@@ -14,7 +14,7 @@ export class MemoryBlobStore implements BlobStore {
     checkBlobName(name);
     if (this.#blobs.has(name)) throw new BlobExistsError(name);
     const parts: Uint8Array[] = [];
-    for await (const part of content) parts.push(copyOf(part));
+    for await (const part of content) parts.push(copyBytes(part));
     if (this.#blobs.has(name)) throw new BlobExistsError(name);
     const blob = { bytes: Buffer.concat(parts), modifiedAt: this.now() };
     this.#blobs.set(name, blob);
@@ -27,7 +27,7 @@ export class MemoryBlobStore implements BlobStore {
     if (blob === undefined) throw new BlobMissingError(name);
     const chunkBytes = 64 * 1024;
     for (let offset = 0; offset < blob.bytes.length; offset += chunkBytes)
-      yield copyOf(blob.bytes.subarray(offset, offset + chunkBytes));
+      yield copyBytes(blob.bytes.subarray(offset, offset + chunkBytes));
   }
 
   async *list(prefix: string): AsyncGenerator<BlobInfo> {
@@ -51,7 +51,7 @@ export class MemoryBlobStore implements BlobStore {
   tamper(name: string, change: (bytes: Uint8Array) => Uint8Array): void {
     const blob = this.#blobs.get(name);
     if (blob === undefined) throw new BlobMissingError(name);
-    this.#blobs.set(name, { ...blob, bytes: change(copyOf(blob.bytes)) });
+    this.#blobs.set(name, { ...blob, bytes: change(copyBytes(blob.bytes)) });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {}

@@ -10,7 +10,7 @@ import {
 /** 2026-11-23, a Monday, at noon. */
 export const NOON = Date.UTC(2026, 10, 23, 12);
 
-export function headOf(
+export function sampleHead(
   fields: Partial<BackupHead> & { readonly revision?: number; readonly random?: string } = {},
 ): BackupHead {
   const { revision = 10, random = "00000001", ...head } = fields;
@@ -31,7 +31,7 @@ export function headOf(
   };
 }
 
-export function endOf(fields: Partial<BackupEnd> = {}): BackupEnd {
+export function sampleEnd(fields: Partial<BackupEnd> = {}): BackupEnd {
   return {
     revision: 10,
     compactRevision: -1,
@@ -47,13 +47,13 @@ export function endOf(fields: Partial<BackupEnd> = {}): BackupEnd {
 }
 
 /** A manifest without stored data. */
-export function manifestOf(
+export function sampleManifest(
   fields: Partial<Omit<BackupHead, "parent">> &
     Partial<BackupEnd> & { readonly on?: Manifest; readonly random?: string } = {},
 ): Manifest {
   const { on, random = "00000001", ...rest } = fields;
   const revision = rest.revision ?? 10;
-  const head = headOf({
+  const head = sampleHead({
     kind: on === undefined ? "full" : "incremental",
     parent: on && { id: on.id, sha256: on.data.sha256 },
     sinceRevision: on?.revision ?? 0,
@@ -65,7 +65,7 @@ export function manifestOf(
   return {
     formatVersion: BACKUP_FORMAT,
     ...head,
-    ...endOf({ ...rest, revision }),
+    ...sampleEnd({ ...rest, revision }),
     data: { bytes: 100, sha256: Buffer.from(head.id).toString("hex").padEnd(64, "0").slice(-64) },
     encryption: undefined,
   };

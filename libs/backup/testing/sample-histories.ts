@@ -1,14 +1,14 @@
 import type { Lineage } from "@quorate/lineage";
 import { BackupCorruptError, BackupUnreadableError } from "../src/errors";
-import { historiesOf } from "../src/histories";
+import { groupIntoHistories } from "../src/histories";
 import type { Branch } from "../src/lineage";
 import type { Manifest } from "../src/manifest";
-import { manifestOf, NOON } from "./sample-backups";
+import { sampleManifest, NOON } from "./sample-backups";
 
 export const minutes = (count: number): number => NOON + count * 60_000;
 
 /** Makes the backups of one branch of a cluster. Each has only its own revision, and a log index that equals it. */
-export function backupsOf(
+export function sampleBranch(
   lineage: Partial<Lineage> & Pick<Lineage, "clusterId">,
   branch: Partial<Branch> = {},
 ) {
@@ -19,7 +19,7 @@ export function backupsOf(
     const random = `${clusterId.toString(16)}${mark}${branch.rollbacks ?? 0}`.padStart(8, "0");
     const state = { revision, appliedIndex: revision, compactRevision: on?.revision ?? revision };
     return {
-      ...manifestOf({ ...state, createdAt, clusterId, random, ...(on && { on }) }),
+      ...sampleManifest({ ...state, createdAt, clusterId, random, ...(on && { on }) }),
       lineage: { ancestors: [], ...lineage },
       branch: { rollbacks: 0, forks: [], ...branch, since: (since ??= createdAt) },
     };
@@ -32,13 +32,13 @@ export function backupsOf(
  * @param lost The backups whose data are missing.
  * @param unreadable The backups whose manifests can't be read.
  */
-export function targetOf(
+export function sampleTarget(
   all: readonly Manifest[],
   lost: readonly Manifest[] = [],
   unreadable: readonly Manifest[] = [],
 ) {
   return {
-    histories: historiesOf(all.filter((manifest) => !unreadable.includes(manifest))),
+    histories: groupIntoHistories(all.filter((manifest) => !unreadable.includes(manifest))),
     problems: [
       ...lost.map((manifest) => ({
         id: manifest.id,

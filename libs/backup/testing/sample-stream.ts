@@ -1,10 +1,10 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { BackupRepository } from "../src/backup-repository";
 import type { BlobStore } from "../src/blobs/blob-store";
 import type { BackupChain } from "../src/chain";
 import type { BackupRecord, Manifest } from "../src/manifest";
 import { readChain } from "../src/pieces";
-import { endOf, headOf, NOON } from "./sample-backups";
+import { sampleEnd, sampleHead, NOON } from "./sample-backups";
 
 /** A state of the made-up cluster. */
 export interface SampleState {
@@ -39,7 +39,7 @@ export class SampleStream {
   /** @param since `undefined` for a full backup. */
   write(since: SampleState | undefined, { index, revision, time } = this.state): Promise<Manifest> {
     const sinceIndex = since?.index ?? 0;
-    const head = headOf({
+    const head = sampleHead({
       kind: since ? "incremental" : "full",
       createdAt: time,
       revision,
@@ -51,7 +51,7 @@ export class SampleStream {
       yield* [utf8(`${sinceIndex}-`), utf8(`${index}`)];
     };
     // All history is compacted at once, so that no later backup can stand in for a lost one.
-    const end = endOf({
+    const end = sampleEnd({
       revision,
       appliedIndex: index,
       compactRevision: since?.revision ?? revision,
@@ -69,7 +69,7 @@ export class SampleStream {
   async restore(point: BackupChain<BackupRecord>): Promise<number> {
     let text = "";
     for (const { chunks } of readChain(this.repository, point)) {
-      for await (const chunk of chunks) text += chunk.length === 0 ? " " : textOf(chunk);
+      for await (const chunk of chunks) text += chunk.length === 0 ? " " : decodeUtf8(chunk);
       text += " ";
     }
     let reached = 0;

@@ -2,14 +2,14 @@ import * as fc from "fast-check";
 import {
   afterPrefix,
   binaryString,
-  bytesOfBinaryString,
+  binaryStringToBytes,
   compactLast,
   compareBytes,
   concatBytes,
-  copyOf,
+  copyBytes,
   equalBytes,
   successorOf,
-  textOf,
+  decodeUtf8,
   utf8,
 } from "./bytes";
 
@@ -28,10 +28,10 @@ describe("bytes", () => {
     ["a Buffer", Buffer.from("kept")],
     ["a Uint8Array", utf8("kept")],
   ])("are copied from %s", (_, bytes) => {
-    const copy = copyOf(bytes);
+    const copy = copyBytes(bytes);
     bytes.fill(0);
 
-    expect(textOf(copy)).toBe("kept");
+    expect(decodeUtf8(copy)).toBe("kept");
   });
 
   it("have a first key after all keys with a prefix, unless it is all 255", () => {
@@ -52,7 +52,7 @@ describe("bytes", () => {
       fc.property(anyBytes, anyBytes, (a, b) => {
         const [left, right] = [binaryString(a), binaryString(b)];
         expect(Math.sign(compareBytes(a, b))).toBe(left < right ? -1 : left > right ? 1 : 0);
-        expect(bytesOfBinaryString(left)).toEqual(a);
+        expect(binaryStringToBytes(left)).toEqual(a);
       }),
     );
   });
@@ -83,7 +83,7 @@ describe("bytes", () => {
   it("compare for equality and convert to text", () => {
     expect(equalBytes(utf8("ä"), Uint8Array.of(0xc3, 0xa4))).toBe(true);
     expect(equalBytes(utf8("a"), utf8("ab"))).toBe(false);
-    expect(textOf(utf8("grüße"))).toBe("grüße");
+    expect(decodeUtf8(utf8("grüße"))).toBe("grüße");
   });
 });
 

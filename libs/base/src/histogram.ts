@@ -17,7 +17,7 @@ export class Histogram {
   readonly #cells: Float64Array;
 
   /** Returns the length of the `cells` array that a histogram with these bounds needs. */
-  static cellsFor(bounds: readonly number[]): number {
+  static cellCount(bounds: readonly number[]): number {
     return bounds.length + 2;
   }
 
@@ -27,7 +27,7 @@ export class Histogram {
    */
   constructor(
     readonly bounds: readonly number[],
-    cells: Float64Array = new Float64Array(Histogram.cellsFor(bounds)),
+    cells: Float64Array = new Float64Array(Histogram.cellCount(bounds)),
   ) {
     invariant(
       bounds.every((bound, index) => index === 0 || bound > bounds[index - 1]!),

@@ -21,7 +21,7 @@ export class ParcelKind<Value> {
    *
    * @returns `undefined` if the message has come as bytes.
    */
-  valueIn({ parcel }: { readonly parcel?: Parcel | undefined }): Value | undefined {
+  unpack({ parcel }: { readonly parcel?: Parcel | undefined }): Value | undefined {
     return parcel?.kind === this ? (parcel.value as Value) : undefined;
   }
 }

@@ -1,4 +1,4 @@
-import { proxiesIn, proxyFor } from "./proxies";
+import { readProxySettings, proxyFor } from "./proxies";
 
 describe("proxyFor", () => {
   it.each([
@@ -32,6 +32,6 @@ describe("proxyFor", () => {
     ["http://[fd00::1]:9000", "[fd00::1]:9000", undefined],
   ])("sends %s with NO_PROXY=%s through %s", (url, exempt, proxy) => {
     const env = { http_proxy: "plain:1", HTTPS_PROXY: "http://secure:2", NO_PROXY: exempt };
-    expect(proxyFor(url, proxiesIn(env, "tests", jest.fn()))).toBe(proxy);
+    expect(proxyFor(url, readProxySettings(env, "tests", jest.fn()))).toBe(proxy);
   });
 });

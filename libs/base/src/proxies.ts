@@ -21,7 +21,7 @@ const LOOPBACK = ["localhost", "127.0.0.1", "::1"];
  *
  * @param purpose What the proxies are for, such as `S3`. Warnings name it.
  */
-export function proxiesIn(
+export function readProxySettings(
   env: Readonly<Record<string, string | undefined>>,
   purpose: string,
   warn: (text: string) => void,

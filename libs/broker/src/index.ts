@@ -33,7 +33,7 @@ export {
 export {
   readEventPrefixes,
   writeEventPrefixes,
-  secretPathOf,
+  findSecretPath,
   keepOrWriteCredentials,
   writeNewCredentials,
 } from "./config/credential-files";
@@ -42,7 +42,7 @@ export { hasSeveralAddresses, reachableUrls } from "./entrance/default-host";
 export type { BrokerRoutes } from "./peers/broker-routes";
 export { Callers } from "./peers/callers";
 export { ServerInfoReader } from "./peers/greeting";
-export { reasonInFiles, directRoutes } from "./peers/direct-routes";
+export { reasonForRelayInFiles, directRoutes } from "./peers/direct-routes";
 export {
   usesGeneratedCertificates,
   encryptsPlainUrls,
@@ -51,7 +51,7 @@ export {
   reasonForRelay,
   peerUrlsWithoutCertificates,
 } from "./peers/peer-options";
-export { PEER_CLIENT_FLAGS, PEER_FLAGS, peerDialerOf, peerWeaknesses } from "./peers/peer-tls";
+export { PEER_CLIENT_FLAGS, PEER_FLAGS, createPeerDialer, peerWeaknesses } from "./peers/peer-tls";
 export { relayedRoutes } from "./peers/relayed-routes";
 export { brokerEnvironment, brokerLogLine, BrokerProcess } from "./process/broker-process";
 export { BrokerWatchdog } from "./process/broker-watchdog";

@@ -2,7 +2,7 @@
 export { accessReasonOf } from "./calls/access-error";
 export type { EndpointConnection, WatchListener, WatchStream } from "./calls/client-transport";
 export type { LoginSession, RequestLogin } from "./calls/login-session";
-export { quotaErrorOf } from "./calls/quota-error";
+export { toQuotaError } from "./calls/quota-error";
 export {
   WatchConnection,
   type WatchConnectionDependencies,
@@ -23,5 +23,5 @@ export {
   type JoinResult,
 } from "./recipes/contender-queue";
 export { leaderEvents, type LeaderEvent, type LeaderEventSource } from "./recipes/leader-events";
-export { keyValueOf, rangeResult, responseHeader, transactionResult } from "./values/results";
-export { eventOf } from "./watch/watch";
+export { toKeyValue, rangeResult, responseHeader, transactionResult } from "./values/results";
+export { toWatchEvent } from "./watch/watch";

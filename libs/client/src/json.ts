@@ -1,12 +1,12 @@
 import { isUtf8 } from "node:buffer";
 import { types } from "node:util";
-import { messageOf, textOf } from "@quorate/base";
+import { messageOf, decodeUtf8 } from "@quorate/base";
 
 /**
  * Returns what `JSON.stringify` shall write for a result or an error. A bigint becomes a decimal string. Bytes become a string if they
  * are UTF-8, and else `{ base64 }`. Objects in its fields need a `toJSON` of their own.
  */
-export function jsonOf(source: object): unknown {
+export function toJsonValue(source: object): unknown {
   if (Array.isArray(source)) return source.map(fieldJson);
   if (types.isMap(source)) return Object.fromEntries(source);
   const fields = Object.fromEntries(Object.entries(source).map(([name, field]) => [name, fieldJson(field)]));
@@ -18,13 +18,13 @@ export function jsonOf(source: object): unknown {
 
 function fieldJson(field: unknown): unknown {
   if (typeof field === "bigint") return field.toString();
-  if (types.isUint8Array(field)) return isUtf8(field) ? textOf(field) : { base64: field.toBase64() };
-  return Array.isArray(field) || field instanceof Error ? jsonOf(field) : field;
+  if (types.isUint8Array(field)) return isUtf8(field) ? decodeUtf8(field) : { base64: field.toBase64() };
+  return Array.isArray(field) || field instanceof Error ? toJsonValue(field) : field;
 }
 
 const TO_JSON: PropertyDescriptor = {
   value(this: object): unknown {
-    return jsonOf(this);
+    return toJsonValue(this);
   },
   writable: true,
   configurable: true,
@@ -39,6 +39,6 @@ export function withJson<T extends object>(result: T): T {
 export class JsonError extends Error {
   /** For `JSON.stringify`. */
   toJSON(): unknown {
-    return jsonOf(this);
+    return toJsonValue(this);
   }
 }

@@ -1,4 +1,4 @@
-import { copyOf, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
+import { copyBytes, seededPrng, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import {
   decodeBatchRequest,
   decodeMessage,
@@ -35,7 +35,7 @@ class Bench {
   /** Answers every call with the result of `respond`. If that is `undefined`, the batch gets no response. */
   serve(respond: (call: BatchCall) => BatchCallResult | undefined): void {
     this.gateway.subscribe(BATCH_SUBJECT, (message: InboundMessage) => {
-      const calls = decodeBatchRequest(copyOf(message.payload));
+      const calls = decodeBatchRequest(copyBytes(message.payload));
       this.batches.push(calls);
       const responses = calls.map(respond).filter((given) => given !== undefined);
       if (responses.length === calls.length) this.gateway.publish(message.reply!, encodeBatchResponse(responses));
@@ -84,7 +84,7 @@ describe("QuorateClient", () => {
     bench.serve((call) => {
       if (call.kind === "put") return putResponse;
       const { key } = decodeMessage("RangeRequest", etcdserverpb.RangeRequest, call.bytes);
-      return rangeResponse(textOf(key), `value of ${textOf(key)}`);
+      return rangeResponse(decodeUtf8(key), `value of ${decodeUtf8(key)}`);
     });
     const calls = Promise.all([bench.client.put("a", "1"), bench.client.get("b"), bench.client.get("c")]);
     const [put, b, c] = (await bench.outcomeOf(calls)) as Awaited<typeof calls>;
@@ -308,7 +308,7 @@ describe("QuorateClient", () => {
         .commit(),
     );
     expect(
-      seen.compare?.map(({ key, rangeEnd }) => [textOf(key!), rangeEnd ? textOf(rangeEnd) : undefined]),
+      seen.compare?.map(({ key, rangeEnd }) => [decodeUtf8(key!), rangeEnd ? decodeUtf8(rangeEnd) : undefined]),
     ).toEqual([
       ["lock", undefined],
       ["jobs/", "jobs0"],

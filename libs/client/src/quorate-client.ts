@@ -16,14 +16,14 @@ import {
   type BatchCall,
 } from "@quorate/protocol";
 import { ClusterAuth, type SendAuth } from "./admin/cluster-auth";
-import { bytesOf, described, copyIfBytes, type Bytes } from "./values/bytes";
+import { toBytes, described, copyIfBytes, type Bytes } from "./values/bytes";
 import { Bucket } from "./bucket/bucket";
 import { isSchema, type Schema } from "./bucket/schema";
 import { ClientSpans } from "./calls/client-spans";
 import { CallSender, type Call, type CallSenderOptions } from "./calls/call-sender";
 import type { ClientTransport } from "./calls/client-transport";
 import type { WrittenKeys } from "./calls/write-order";
-import { healthCheckOf } from "./calls/health-check";
+import { createHealthCheck } from "./calls/health-check";
 import { ClusterQuotas } from "./admin/cluster-quotas";
 import { ClusterInspection } from "./admin/cluster-inspection";
 import { deleteIf, putIf, type WriteConditions } from "./kv/conditional-write";
@@ -35,19 +35,19 @@ import {
   type ConnectOptions,
   type SharedConnectOptions,
 } from "./connection/connect-options";
-import { failureOfClosed } from "./connection/closed-connection";
+import { closedConnectionError } from "./connection/closed-connection";
 import { ServiceRequests } from "./connection/service-requests";
 import { connectToCluster } from "./connection/find-cluster";
 import { withJson } from "./json";
 import { clientClosed, invalidArgument, QuorateError } from "./errors";
 import { ExpiringLeases, refuseSharedLease, type TimeToLiveOptions } from "./kv/expiring-leases";
-import { deletedKeysOf, type DeletedKeys, type DeletedKeysOptions } from "./history/deleted-keys";
-import { historyOf, type HistoryOptions, type KeyHistory, type HistorySource } from "./history/key-history";
+import { readDeletedKeys, type DeletedKeys, type DeletedKeysOptions } from "./history/deleted-keys";
+import { readKeyHistory, type HistoryOptions, type KeyHistory, type HistorySource } from "./history/key-history";
 import { withTimes } from "./history/with-times";
 import { eventBatches, type EventSpan } from "./history/event-batches";
 import { PastEvents } from "./history/past-events";
 import { Informer, type InformerOptions } from "./informer/informer";
-import { exactly, type KeyRange, rangeOf } from "./values/key-range";
+import { exactly, type KeyRange, toKeyRange } from "./values/key-range";
 import type { KeyValue } from "./values/key-value";
 import { Lease } from "./kv/lease";
 import type { RequestLogin } from "./calls/login-session";
@@ -59,7 +59,7 @@ import { SECONDS } from "./calls/options";
 import { PLAIN_CALL, type CallOptions } from "./calls/pending-call";
 import { LooseEnds } from "./queue/loose-ends";
 import { Queue, type QueueOptions, type TypedQueue } from "./queue/queue";
-import { wallClockOf } from "./queue/wall-clock";
+import { createWallClock } from "./queue/wall-clock";
 import { WorkerLease } from "./queue/worker-lease";
 import { Election } from "./recipes/election";
 import { Mutex } from "./recipes/mutex";
@@ -88,7 +88,7 @@ import {
   memberList,
   memberStatus,
   putResult,
-  headerOf,
+  decodeHeader,
   rangeResult,
   transactionResult,
   type DeleteResult,
@@ -319,7 +319,7 @@ export class QuorateClient implements AsyncDisposable {
     transport.onStatus((status) => {
       if (status !== "closed") return void (wasConnected = status === "connected");
       const shared = "connection" in options ? options.connection : undefined;
-      void failureOfClosed(shared, wasConnected).then((failure) => {
+      void closedConnectionError(shared, wasConnected).then((failure) => {
         if (!client.#closed) client.#failure = failure;
         return client.close();
       });
@@ -506,7 +506,7 @@ export class QuorateClient implements AsyncDisposable {
     const { guard, previous, ...callOptions } = CALLS.deleteRange.check(options);
     if (guard !== undefined) {
       const write = operation.deleteRange(range, { previous });
-      const conditions = { key: rangeOf(range).start, guard: absoluteGuard(guard, this.#keys), write };
+      const conditions = { key: toKeyRange(range).start, guard: absoluteGuard(guard, this.#keys), write };
       return deleteIf({ ...conditions, verb: "delete" }, callOptions, this);
     }
     const prefixedRequest = this.#keys.request(deleteRangeRequest(range, { previous }));
@@ -702,7 +702,7 @@ export class QuorateClient implements AsyncDisposable {
       schema,
       workerClient: this.#withQuotaMargin(),
       closingClient: this.#withQuotaMargin(true),
-      wallClock: wallClockOf(this.#dependencies.clock),
+      wallClock: createWallClock(this.#dependencies.clock),
       spans: this.#shared.spans,
       scheduler: this.#scheduler,
       opened: (opened) => this.#trackResource(opened),
@@ -854,7 +854,7 @@ export class QuorateClient implements AsyncDisposable {
    */
   async history(key: Bytes, options: HistoryOptions = {}): Promise<KeyHistory> {
     CALLS.history.check(options);
-    const history = await historyOf(key, options, this.#historySource());
+    const history = await readKeyHistory(key, options, this.#historySource());
     if (options.times !== true) return history;
     return { ...history, versions: await withTimes(history.versions, this.inspection, options.signal) };
   }
@@ -867,7 +867,7 @@ export class QuorateClient implements AsyncDisposable {
    */
   async deletedKeys(range: Bytes | KeyRange, options: DeletedKeysOptions = {}): Promise<DeletedKeys> {
     CALLS.deletedKeys.check(options);
-    const deleted = await deletedKeysOf(rangeOf(range), options, this.#historySource());
+    const deleted = await readDeletedKeys(toKeyRange(range), options, this.#historySource());
     if (options.times !== true) return deleted;
     return { ...deleted, keys: await withTimes(deleted.keys, this.inspection, options.signal) };
   }
@@ -959,7 +959,7 @@ export class QuorateClient implements AsyncDisposable {
     write: (options: Options) => Promise<T>,
   ): Promise<T> {
     return this.#shared.sender.inOrder(
-      this.#keys.request({ key: bytesOf(copyIfBytes(key), "key") }),
+      this.#keys.request({ key: toBytes(copyIfBytes(key), "key") }),
       options,
       write,
     );
@@ -997,7 +997,7 @@ export class QuorateClient implements AsyncDisposable {
 
   /** Revokes a lease that only this client uses, so the call is safe to repeat. */
   #revokeOwn(id: bigint): Promise<void> {
-    return repeat(() => this.revokeLease(id), { clock: this.#clock, forMs: this.#timeoutMs });
+    return repeat(() => this.revokeLease(id), { clock: this.#clock, retryForMs: this.#timeoutMs });
   }
 
   #putIf(
@@ -1037,7 +1037,7 @@ export class QuorateClient implements AsyncDisposable {
   /** Reads the store's current revision with an empty transaction, which needs no permission. A member would serve that locally, so it contains a nested one, which sends it through the Raft log. */
   #readRevision(): Promise<number> {
     const bytes = etcdserverpb.TxnRequest.encode({ success: [{ requestTxn: {} }] }).finish();
-    const decode = (payload: Uint8Array): number => headerOf(payload).revision;
+    const decode = (payload: Uint8Array): number => decodeHeader(payload).revision;
     const call = { writes: false, decode, waitsFor: "log", needsLeader: true, isUrgent: true } as const;
     return this.#shared.sender.batched({ kind: "txn", bytes }, call, {});
   }
@@ -1102,7 +1102,7 @@ export class QuorateClient implements AsyncDisposable {
       named: serviceHeaders(name),
     };
     const policy = new CallPolicy(
-      { pendingCallsMax, healthCheck: healthCheckOf(options, login) },
+      { pendingCallsMax, healthCheck: createHealthCheck(options, login) },
       staysWithoutLeader ? undefined : choice,
       this.#clock,
     );
@@ -1161,7 +1161,7 @@ export class QuorateClient implements AsyncDisposable {
       login,
       spans,
       policy,
-      onResponse: (response) => (store.last = tryDecode(headerOf, response)),
+      onResponse: (response) => (store.last = tryDecode(decodeHeader, response)),
       // Queues release their jobs while the client is being closed.
       isClosed: () => this.#closed && ![...this.#openResources].some((open) => open instanceof LooseEnds),
       beforeWrite: () => this.#shared.starting.beforeWrite(),

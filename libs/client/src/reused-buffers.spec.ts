@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import type { Bytes } from "./values/bytes";
 import type { QuorateClient } from "./quorate-client";
-import { keyValueOf } from "./values/results";
+import { toKeyValue } from "./values/results";
 import { prefix } from "./values/key-range";
 import { compare, operation, type Operation } from "./kv/transaction";
 import { RecipeBench } from "../testing/recipe-bench";
@@ -102,7 +102,7 @@ describe.each(buffers)("The caller may reuse %s at once", (_, bytes) => {
 
 it("keeps a read value when the memory of its message changes", () => {
   const message = Buffer.from("keyvalue");
-  const keyValue = keyValueOf({ key: message.subarray(0, 3), value: message.subarray(3) });
+  const keyValue = toKeyValue({ key: message.subarray(0, 3), value: message.subarray(3) });
   message.fill(0);
 
   expect([keyValue.keyText, keyValue.text]).toEqual(["key", "value"]);

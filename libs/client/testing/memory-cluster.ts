@@ -1,11 +1,11 @@
-import { binaryString, copyOf, type Clock, type Timer } from "@quorate/base";
+import { binaryString, copyBytes, type Clock, type Timer } from "@quorate/base";
 import { isReadOnlyTxn, type Event, type KeyValue, type LeaseId, type Revision } from "@quorate/mvcc";
 import {
   decodeBatchRequest,
   decodeMessage,
   encodeBatchResponse,
   etcdserverpb,
-  offerRequestOf,
+  decodeOfferRequest,
   signedId,
   type BatchCallResult,
   type BatchCall,
@@ -115,7 +115,7 @@ export class MemoryCluster {
   }
 
   #batch({ payload, reply }: InboundMessage): void {
-    const calls = decodeBatchRequest(copyOf(payload));
+    const calls = decodeBatchRequest(copyBytes(payload));
     this.beforeBatch?.(calls);
     this.batches += 1;
     if (this.late > 0) {
@@ -163,7 +163,7 @@ export class MemoryCluster {
   }
 
   #serveOffers(bytes: Uint8Array): ReadOutcome | undefined {
-    const offerRequest = offerRequestOf(bytes);
+    const offerRequest = decodeOfferRequest(bytes);
     if (offerRequest === undefined || !this.offersJobs) return undefined;
     const budget = { bytes: Infinity, rows: Infinity };
     const context = { store: this.#machine, budget, now: this.dependencies.clock.now() };
@@ -206,7 +206,7 @@ export class MemoryCluster {
   #serve(method: string, respond: (payload: Uint8Array) => Uint8Array | undefined): void {
     const { transport, subjects } = this.dependencies;
     transport.subscribe(subjects.api("lease", method), ({ payload, reply }) => {
-      const bytes = respond(copyOf(payload));
+      const bytes = respond(copyBytes(payload));
       if (bytes !== undefined) return transport.publish(reply!, bytes);
       const headers = {
         "Nats-Service-Error-Code": `${NOT_FOUND}`,

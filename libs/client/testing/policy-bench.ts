@@ -1,4 +1,4 @@
-import { copyOf, EMPTY_BYTES, seededPrng, VirtualTime } from "@quorate/base";
+import { copyBytes, EMPTY_BYTES, seededPrng, VirtualTime } from "@quorate/base";
 import { decodeBatchRequest, parseClusterName } from "@quorate/protocol";
 import { serviceErrorHeaders, type InboundMessage, type Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
@@ -43,7 +43,7 @@ export class BenchMember {
   }
 
   #receive({ subject, payload: borrowed, reply, headers }: InboundMessage): void {
-    const payload = copyOf(borrowed);
+    const payload = copyBytes(borrowed);
     const isBatch = subject.endsWith(".batch");
     const calls = isBatch ? decodeBatchRequest(payload).length : 1;
     this.calls += calls;

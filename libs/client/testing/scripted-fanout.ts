@@ -27,7 +27,7 @@ export class ScriptedFanout {
   /** Whether deliveries wait for the next put. */
   deliversLate = false;
   /** Returns etcd's error text if a request with this token must be rejected. */
-  refusalOf: (token: string | undefined) => string | undefined = () => undefined;
+  authErrorFor: (token: string | undefined) => string | undefined = () => undefined;
   /** The version of the users and roles in deliveries. */
   authVersion = 0;
   /** Which store the deliveries name. */
@@ -99,7 +99,7 @@ export class ScriptedFanout {
   }
 
   #isRefused({ reply, headers }: InboundMessage): boolean {
-    const text = this.refusalOf(headers?.["Authorization"]);
+    const text = this.authErrorFor(headers?.["Authorization"]);
     if (text === undefined || reply === undefined) return false;
     const error = { "Nats-Service-Error-Code": "16", "Nats-Service-Error": text };
     return this.dependencies.transport.publish(reply, new Uint8Array(0), { headers: error });

@@ -1,4 +1,4 @@
-import { binaryString, copyOf, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
+import { binaryString, copyBytes, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import {
   decodeBatchRequest,
@@ -60,7 +60,7 @@ export class ScriptedStore {
     const { network, subjects } = dependencies;
     const transport = network.connect("gateway");
     transport.subscribe(subjects.api("kv", "batch"), ({ payload, reply }: InboundMessage) => {
-      const responses = decodeBatchRequest(copyOf(payload)).map(({ kind, bytes }) =>
+      const responses = decodeBatchRequest(copyBytes(payload)).map(({ kind, bytes }) =>
         kind === "range" ? this.#range(bytes) : this.#emptyTransaction(),
       );
       if (this.#lastRangeKeys > this.responseKeysMax) return;

@@ -2,7 +2,7 @@ import { stat } from "node:fs/promises";
 import { backgroundClock, everyBeat, type Clock } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import { CERTIFICATE_DAYS_MIN, type CredentialFacts } from "@quorate/inspection";
-import { certificatesIn } from "@quorate/tls";
+import { parseCertificates } from "@quorate/tls";
 
 export interface CredentialOptions {
   readonly brokerCredentials?: string | undefined;
@@ -66,11 +66,11 @@ class ExpiringFile {
   #content: Buffer | undefined;
   #isReading = false;
 
-  /** @param validityOf Returns `undefined` for a credential without an expiry, and throws if the file is incomplete. */
+  /** @param parseValidity Returns `undefined` for a credential without an expiry, and throws if the file is incomplete. */
   constructor(
     private readonly source: string,
     private readonly path: string | undefined,
-    private readonly validityOf: (content: Buffer) => Validity | undefined,
+    private readonly parseValidity: (content: Buffer) => Validity | undefined,
   ) {}
 
   async read(): Promise<void> {
@@ -83,7 +83,7 @@ class ExpiringFile {
       const content = await readSmallFileAsync(path);
       if (this.#content?.equals(content)) return;
       this.#content = content;
-      const validity = this.validityOf(content);
+      const validity = this.parseValidity(content);
       this.expiry = validity && { source, path, expiresAt: validity.to, renewBy: renewalTime(validity) };
     } catch {
       // The process goes on with the last good credential while its file is being replaced.
@@ -108,7 +108,7 @@ function jwtValidity(content: Buffer): Validity | undefined {
 
 /** Returns the validity of the certificate that expires first, because a chain needs all its certificates. */
 function chainValidity(content: Buffer): Validity | undefined {
-  return certificatesIn(content)
+  return parseCertificates(content)
     .map(({ validFromDate, validToDate }) => ({ from: validFromDate.getTime(), to: validToDate.getTime() }))
     .sort((a, b) => a.to - b.to)[0];
 }

@@ -1,8 +1,8 @@
-import { binaryString, bytesOfBinaryString, compareBytes } from "@quorate/base";
+import { binaryString, binaryStringToBytes, compareBytes } from "@quorate/base";
 import * as fc from "fast-check";
 import { DatabaseReader } from "./bbolt/database-reader";
 import { CorruptDatabaseError } from "./file/errors";
-import { readAtOf } from "./file/read-at";
+import { readFromMemory } from "./file/read-at";
 import { readRows, writtenDatabase, type Rows } from "../testing/written-database";
 
 const bytes = (minLength: number, maxLength: number): fc.Arbitrary<Uint8Array> =>
@@ -72,16 +72,16 @@ describe("a database", () => {
   });
 
   it("without a valid meta page is refused", () => {
-    expect(() => new DatabaseReader({ readAt: readAtOf(new Uint8Array(8192)) })).toThrow(
+    expect(() => new DatabaseReader({ readAt: readFromMemory(new Uint8Array(8192)) })).toThrow(
       CorruptDatabaseError,
     );
-    expect(() => new DatabaseReader({ readAt: readAtOf(new Uint8Array(0)) })).toThrow(/both are invalid/);
+    expect(() => new DatabaseReader({ readAt: readFromMemory(new Uint8Array(0)) })).toThrow(/both are invalid/);
   });
 });
 
 function sorted(rows: Rows): Rows {
   const names = Object.keys(rows).sort((one, other) =>
-    compareBytes(bytesOfBinaryString(one), bytesOfBinaryString(other)),
+    compareBytes(binaryStringToBytes(one), binaryStringToBytes(other)),
   );
   return Object.fromEntries(names.map((name) => [name, rows[name]!]));
 }

@@ -2,9 +2,9 @@ export { DatabaseReader } from "./bbolt/database-reader";
 export { CorruptDatabaseError, CorruptLogError } from "./file/errors";
 export * from "./rows/etcd-schema";
 export { decodeLeaseRow, encodeLeaseRow, type EtcdLease } from "./rows/lease-row";
-export { revisionOfKey } from "./rows/revision-key";
+export { parseRevisionKey } from "./rows/revision-key";
 export { isDatabase } from "./bbolt/meta-page";
-export { readAtOf } from "./file/read-at";
+export { readFromMemory } from "./file/read-at";
 export { ChangingDatabase } from "./bbolt/changing-database";
 export { EtcdLog, isLogFileName, type LogBookmark, type LoggedEntry } from "./log/etcd-log";
 export { readLogFile } from "./log/read-log-file";
@@ -26,8 +26,8 @@ export {
   EtcdHistory,
   etcdLeases,
   etcdMemberIds,
-  quotasIn,
-  revisionsOf,
+  readSnapshotQuotas,
+  readEtcdRevisions,
   type EtcdChange,
 } from "./rows/etcd-rows";
 export { EtcdSnapshot } from "./snapshot/etcd-snapshot";
@@ -36,4 +36,4 @@ export { snapshotStatus, type SnapshotStatus } from "./snapshot/snapshot-status"
 export { fileHash, type FileHash } from "./snapshot/file-hash";
 export { firstLog } from "./restore/first-log";
 export { writeRestoredDatabase, type RestoreRequest } from "./restore/restored-database";
-export { createStaleMarker, stalenessOf, type Staleness } from "./restore/stale-mark";
+export { createStaleMarker, detectStaleness, type Staleness } from "./restore/stale-mark";

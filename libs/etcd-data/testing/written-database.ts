@@ -1,7 +1,7 @@
-import { binaryString, bytesOfBinaryString, concatBytes, copyOf } from "@quorate/base";
+import { binaryString, binaryStringToBytes, concatBytes, copyBytes } from "@quorate/base";
 import { DatabaseReader } from "../src/bbolt/database-reader";
 import { DatabaseWriter } from "../src/bbolt/database-writer";
-import { readAtOf } from "../src/file/read-at";
+import { readFromMemory } from "../src/file/read-at";
 
 /** Rows by bucket name. The names have one character per byte. */
 export type Rows = Record<string, (readonly [key: Uint8Array, value: Uint8Array])[]>;
@@ -14,7 +14,7 @@ export function writtenDatabase(rows: Rows, pageBytes = 1024): Uint8Array {
     { pageBytes },
   );
   for (const [name, bucket] of Object.entries(rows)) {
-    writer.beginBucket(bytesOfBinaryString(name));
+    writer.beginBucket(binaryStringToBytes(name));
     for (const [key, value] of bucket) writer.put(key, value);
   }
   const size = writer.end();
@@ -24,10 +24,10 @@ export function writtenDatabase(rows: Rows, pageBytes = 1024): Uint8Array {
 }
 
 export function readRows(file: Uint8Array): Rows {
-  const reader = new DatabaseReader({ readAt: readAtOf(file) });
+  const reader = new DatabaseReader({ readAt: readFromMemory(file) });
   const buckets = [...reader.bucketNames()].map((name) => {
     const rows = [...reader.bucket(name)!.rows()];
-    return [binaryString(name), rows.map(({ key, value }) => [copyOf(key), copyOf(value)] as const)] as const;
+    return [binaryString(name), rows.map(({ key, value }) => [copyBytes(key), copyBytes(value)] as const)] as const;
   });
   // `fromEntries` also works for a bucket named "__proto__"; an assignment would lose it.
   return Object.fromEntries(buckets) as Rows;

@@ -2,7 +2,7 @@ import { connect, constants, type ClientHttp2Session, type IncomingHttpHeaders }
 import { connect as connectSocket, isIPv6, type Socket } from "node:net";
 import { messageOf, startTimer, systemClock, type Clock } from "@quorate/base";
 import type { TlsDialer } from "@quorate/tls";
-import { statusIn } from "./headers";
+import { readGrpcStatus } from "./headers";
 import { framed, MessageReader } from "./messages";
 import { ServerProbe } from "./server-probe";
 import { type GrpcStatus, GrpcCode } from "./status";
@@ -243,7 +243,7 @@ export class GrpcConnection implements Disposable {
     let failure = "";
     const readHeaders = (received: IncomingHttpHeaders): void => {
       this.#probe.recordActivity();
-      status ??= statusIn(received);
+      status ??= readGrpcStatus(received);
     };
     stream.on("response", readHeaders).on("trailers", readHeaders);
     const readData = (chunk: Buffer): void => {

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from "node:http2";
-import { encodeStatusMessage, trailersOf, statusIn } from "./headers";
+import { encodeStatusMessage, trailersOf, readGrpcStatus } from "./headers";
 
 describe("headers of gRPC", () => {
   it("carry texts as percent-encoded UTF-8", () => {
@@ -11,9 +11,9 @@ describe("headers of gRPC", () => {
 
   it("are read as they were written", () => {
     const status = { code: 3, message: " 100% of ä key\n" };
-    expect(statusIn(trailersOf(status) as IncomingHttpHeaders)).toEqual(status);
-    expect(statusIn({ ":status": "200" })).toBeUndefined();
-    expect(statusIn({ ":status": "404" })).toEqual({
+    expect(readGrpcStatus(trailersOf(status) as IncomingHttpHeaders)).toEqual(status);
+    expect(readGrpcStatus({ ":status": "200" })).toBeUndefined();
+    expect(readGrpcStatus({ ":status": "404" })).toEqual({
       code: 12,
       message: "the server answers with HTTP status 404",
     });

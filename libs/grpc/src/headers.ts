@@ -62,7 +62,7 @@ const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
 };
 
 /** Reads the gRPC status from the headers or trailers of a response. Returns `undefined` if the status comes later. */
-export function statusIn(headers: IncomingHttpHeaders): GrpcStatus | undefined {
+export function readGrpcStatus(headers: IncomingHttpHeaders): GrpcStatus | undefined {
   const code = headers["grpc-status"];
   if (code !== undefined) {
     const message = decodeStatusMessage(String(headers["grpc-message"] ?? ""));
@@ -103,7 +103,7 @@ const MS_OF_UNIT: Readonly<Record<string, number>> = {
  *
  * @returns Milliseconds; Infinity if there is no header, `undefined` if it is malformed.
  */
-export function timeoutMsOf(header: string | undefined): number | undefined {
+export function parseGrpcTimeoutMs(header: string | undefined): number | undefined {
   if (header === undefined) return Infinity;
   const [, digits, unit] = /^(\d{1,8})([HMSmun])$/.exec(header) ?? [];
   if (digits === undefined || unit === undefined) return undefined;

@@ -25,7 +25,7 @@ export {
   encodingFault,
   MessageReader,
   framed,
-  prefixOf,
+  createPrefix,
   MESSAGE_OVERHEAD_BYTES,
 } from "./messages";
 export { SharedMessages } from "./shared-messages";
@@ -35,7 +35,7 @@ export {
   invalidTimeoutText,
   isGrpc,
   RESPONSE_HEADERS,
-  timeoutMsOf,
+  parseGrpcTimeoutMs,
   trailersOf,
 } from "./headers";
 export { GO_CODE_NAMES, GrpcCode, type GrpcStatus } from "./status";

@@ -1,6 +1,6 @@
 import { CHUNK_BYTES, returnWhenSent, type ChunkPool } from "@quorate/base";
 import type { SharedMessages } from "./shared-messages";
-import { framed, PREFIX_BYTES, prefixOf, writePrefix } from "./messages";
+import { framed, PREFIX_BYTES, createPrefix, writePrefix } from "./messages";
 
 /** An HTTP/2 stream, as far as the writer needs it. */
 export interface MessageSink {
@@ -85,7 +85,7 @@ export class MessageWriter {
 
   #writePart(part: Uint8Array, followingBytes: number): boolean {
     this.flush();
-    if (!this.#isInMessage) this.#send(prefixOf(part.length + followingBytes));
+    if (!this.#isInMessage) this.#send(createPrefix(part.length + followingBytes));
     this.#isInMessage = followingBytes > 0;
     this.#send(part, returnWhenSent(part));
     return this.#canContinue();

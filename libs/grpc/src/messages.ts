@@ -136,7 +136,7 @@ export function framed(message: Uint8Array): Uint8Array {
 }
 
 /** Returns the prefix of a message of `length` bytes. */
-export function prefixOf(length: number): Uint8Array {
+export function createPrefix(length: number): Uint8Array {
   const prefix = new Uint8Array(PREFIX_BYTES);
   writePrefix(prefix, 0, length);
   return prefix;

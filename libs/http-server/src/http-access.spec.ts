@@ -83,13 +83,13 @@ describe("HttpAccess", () => {
     ["/metrics", 421],
   ])("refuses %s at another host name with %s, and with a whitelist always", (url, status) => {
     const request = { method: "GET", url, headers: { host: "alias:2379", ...BROWSER } };
-    expect(new HttpAccess({ ownUrls: [] }).refusalOf(request, false)?.status).toBe(status);
-    expect(new HttpAccess({ ownUrls: [], hostWhitelist: ["a"] }).refusalOf(request, false)?.status).toBe(421);
+    expect(new HttpAccess({ ownUrls: [] }).findRefusal(request, false)?.status).toBe(status);
+    expect(new HttpAccess({ ownUrls: [], hostWhitelist: ["a"] }).findRefusal(request, false)?.status).toBe(421);
   });
 
   it.each([{ origin: "http://other" }, BROWSER])("advises no flag that the server lacks: %j", (headers) => {
     const request = { method: "GET", url: "/metrics", headers: { host: "alias", ...headers } };
-    const { text } = new HttpAccess({ ownUrls: [], isFixed: true }).refusalOf(request, false)!;
+    const { text } = new HttpAccess({ ownUrls: [], isFixed: true }).findRefusal(request, false)!;
     expect(text).not.toMatch(/--cors|advertised/);
   });
 

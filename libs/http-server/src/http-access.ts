@@ -55,7 +55,7 @@ export class HttpAccess {
   /** Wraps a handler: refuses the requests that this port doesn't serve, and adds CORS headers to the other responses. */
   guard(handler: ConnectionHandler): ConnectionHandler {
     return (request, response, isEncrypted) => {
-      const refusal = this.refusalOf(request, isEncrypted);
+      const refusal = this.findRefusal(request, isEncrypted);
       if (refusal !== undefined) return sendPlainText(response, refusal.status, `${refusal.text}\n`);
       const { origin } = request.headers;
       if (this.#origins.has("*"))
@@ -67,7 +67,7 @@ export class HttpAccess {
   }
 
   /** Returns the status and text with which to refuse a request, or `undefined` if it may be served. */
-  refusalOf(
+  findRefusal(
     request: Pick<HttpRequest, "method" | "url" | "headers">,
     isEncrypted: boolean,
   ): { readonly status: number; readonly text: string } | undefined {

@@ -10,7 +10,7 @@ export {
 } from "./http-exchange";
 export { createHttp1Server } from "./http1-server";
 export { ensureFree, listenOn, ListenError } from "./listen";
-export { pageHandler, pathOf } from "./page-handler";
+export { pageHandler, requestPath } from "./page-handler";
 export {
   brokerCheck,
   instantCheck,

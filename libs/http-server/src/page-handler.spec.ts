@@ -1,4 +1,4 @@
-import { pathOf } from "./page-handler";
+import { requestPath } from "./page-handler";
 
 describe("pathOf", () => {
   it.each([
@@ -14,6 +14,6 @@ describe("pathOf", () => {
     ["*", "*"],
     [undefined, ""],
   ])("takes %j for %j", (url, path) => {
-    expect(pathOf({ url })).toBe(path);
+    expect(requestPath({ url })).toBe(path);
   });
 });

@@ -5,7 +5,7 @@ export function pageHandler(routes: ReadonlyMap<string, HttpHandler>): HttpHandl
   return (request, response) => {
     const { method } = request;
     if (method === "OPTIONS") return sendPlainText(response, 200, "");
-    const handler = routes.get(pathOf(request));
+    const handler = routes.get(requestPath(request));
     if (handler === undefined) return sendPlainText(response, 404, "404 page not found\n");
     if (method === "GET" || method === "HEAD") return handler(request, response);
     sendPlainText(response, 405, "Method Not Allowed\n", { Allow: "GET" }); // etcd's `Allow` header names only GET
@@ -16,7 +16,7 @@ export function pageHandler(routes: ReadonlyMap<string, HttpHandler>): HttpHandl
  * Returns the path of a request without the query. The target may be a whole URL (RFC 9112, section 3.2.2). Escapes and repeated slashes
  * are resolved, since clients that join URLs make `//health`.
  */
-export function pathOf({ url = "" }: { readonly url?: string | undefined }): string {
+export function requestPath({ url = "" }: { readonly url?: string | undefined }): string {
   const queryStart = url.indexOf("?");
   const target = queryStart < 0 ? url : url.slice(0, queryStart);
   const path = target.startsWith("/") ? target : target.replace(/^[a-z]+:\/\/[^/]*/i, "");

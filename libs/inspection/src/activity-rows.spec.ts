@@ -1,6 +1,6 @@
-import { busiest, byRanking, totalOf, type Activity, type NamedLoad } from "./activity";
+import { busiest, byRanking, sumLoads, type Activity, type NamedLoad } from "./activity";
 import { rankingTable } from "./activity-rows";
-import { keyLabel, keyOfText } from "./key-text";
+import { keyLabel, parseKeyText } from "./key-text";
 
 const load = (name: string, requests: number, writes = 0, bytes = requests): NamedLoad => ({
   name,
@@ -14,7 +14,7 @@ const readers = (count: number): NamedLoad[] =>
 
 function activityOf(loads: readonly NamedLoad[]): Activity {
   return {
-    total: totalOf(loads),
+    total: sumLoads(loads),
     rankings: byRanking(() => busiest(loads)),
     seconds: [],
     slow: [],
@@ -56,7 +56,7 @@ describe("the label of a key", () => {
     ["a / b", "a%20/%20b"],
   ])("shows the spaces of %j, and spells the same key", (key, label) => {
     expect(keyLabel(key)).toBe(label);
-    expect(keyOfText(label)).toEqual(keyOfText(key));
+    expect(parseKeyText(label)).toEqual(parseKeyText(key));
   });
 
   it("keeps both ends of a long key", () => {

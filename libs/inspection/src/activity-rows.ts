@@ -3,7 +3,7 @@ import {
   RANKED_SECONDS,
   ROWS_MAX,
   sortedLoads,
-  totalOf,
+  sumLoads,
   WAITS,
   type Activity,
   type LoadOrder,
@@ -51,7 +51,7 @@ export function rankingTable(
   const omittedLabel = `(${sorted.length >= ROWS_MAX ? "at least " : ""}${omitted.length} more)`;
   const shownLoads: NamedLoad[] = [
     ...sorted.slice(0, rowsMax),
-    ...(omitted.length === 0 ? [] : [{ name: omittedLabel, ...totalOf(omitted) }]),
+    ...(omitted.length === 0 ? [] : [{ name: omittedLabel, ...sumLoads(omitted) }]),
   ];
   return {
     head: [TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s", ...(hasKeys ? ["Recent key"] : [])],

@@ -121,7 +121,7 @@ export function mergeActivity(
       .filter(({ secondsAgo }) => secondsAgo <= KEPT_SECONDS)
       .sort((a, b) => a.secondsAgo - b.secondsAgo);
   return {
-    total: totalOf(freshReports.map(({ activity }) => activity.total)),
+    total: sumLoads(freshReports.map(({ activity }) => activity.total)),
     rankings: byRanking((ranking) => busiest(freshReports.flatMap(({ activity }) => activity.rankings[ranking]))),
     seconds: mergeSeconds(mergeByAge(({ seconds }) => seconds)),
     slow: mergeByAge(({ slow }) => slow).slice(0, ROWS_MAX),
@@ -138,7 +138,7 @@ export function busiest(loads: readonly NamedLoad[]): NamedLoad[] {
   const sums = [...Map.groupBy(loads, ({ name }) => name)].map(([name, group]) => ({
     ...group[0],
     name,
-    ...totalOf(group),
+    ...sumLoads(group),
   }));
   return heaviest(sums, ROWS_MAX);
 }
@@ -178,7 +178,7 @@ export function totalSetbacks(counters: readonly Setbacks[]): Setbacks {
   };
 }
 
-export function totalOf(loads: readonly Load[]): Load {
+export function sumLoads(loads: readonly Load[]): Load {
   return {
     requests: sum(loads, "requests"),
     writes: sum(loads, "writes"),
@@ -188,7 +188,7 @@ export function totalOf(loads: readonly Load[]): Load {
 }
 
 /** Divides the requests of a second into successful reads, successful writes and failures. */
-export function outcomesOf({
+export function countOutcomes({
   requests,
   writes,
   failed,

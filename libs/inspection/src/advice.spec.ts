@@ -6,7 +6,7 @@ import {
   unresponsiveMemberProblem,
 } from "./advice";
 import type { BackupFacts, MachineFacts, MemberOverview, MemberState } from "./overview";
-import { situationOf } from "./problems";
+import { getRemedyContext } from "./problems";
 
 function listedAtOld(machine: Partial<MachineFacts>): MemberOverview[] {
   const state = { machine } as MemberState;
@@ -34,7 +34,7 @@ describe("a restored cluster of raft-nodes without client URLs", () => {
     silent,
   ];
   const adviceFor = (members: MemberOverview[]): string =>
-    unresponsiveMemberProblem(silent, situationOf({ members, time: 0, alarms: [] }), 0).remedy;
+    unresponsiveMemberProblem(silent, getRemedyContext({ members, time: 0, alarms: [] }), 0).remedy;
 
   it("protects the directory of a member only until that has taken part", () => {
     expect(adviceFor(restored(["2"]))).toMatch(/^Start m2.*Leave the data directory of m2/);

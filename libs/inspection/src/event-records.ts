@@ -100,7 +100,7 @@ export function mergedRecords(records: Iterable<EventRecord>): EventRecord[] {
 }
 
 /** Returns the events that a caller may see. */
-export function eventsOf(
+export function visibleEvents(
   records: readonly EventRecord[],
   caller: { readonly isRoot: boolean },
 ): ClusterEvent[] {

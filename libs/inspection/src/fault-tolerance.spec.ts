@@ -1,6 +1,6 @@
-import { faultToleranceOf } from "./fault-tolerance";
+import { assessFaultTolerance } from "./fault-tolerance";
 import type { MemberOverview, MemberState, Overview } from "./overview";
-import { problemsOf, verdictOf } from "./problems";
+import { findProblems, summarizeHealth } from "./problems";
 import type { ServiceCounts } from "./processes";
 
 function cluster(voters: number, counts: Partial<ServiceCounts>): Overview {
@@ -36,8 +36,8 @@ describe("the fault tolerance of a cluster", () => {
     [1, {}, 0, "one more failure stops the cluster"],
   ])("with %i voters and %j is that of its weakest part", (voters, counts, failures, text) => {
     const overview = cluster(voters, counts);
-    expect(faultToleranceOf(overview)).toEqual({ failures, state: "ok", text });
-    expect(problemsOf(overview)).toEqual([]);
+    expect(assessFaultTolerance(overview)).toEqual({ failures, state: "ok", text });
+    expect(findProblems(overview)).toEqual([]);
   });
 
   it.each([
@@ -55,18 +55,18 @@ describe("the fault tolerance of a cluster", () => {
     ],
   ])("is zero with %j, which is a warning", (counts, cause, remedy) => {
     const overview = cluster(3, counts);
-    expect(verdictOf(overview)).toEqual({
+    expect(summarizeHealth(overview)).toEqual({
       state: "warning",
       text: `3 of 3 voting members are up. One more failure may stop clients: ${cause}.`,
     });
-    expect(problemsOf(overview)).toMatchObject([
+    expect(findProblems(overview)).toMatchObject([
       { subject: "fault tolerance", state: "warning", remedy: expect.stringContaining(remedy) },
     ]);
   });
 
   it("is zero in a development cluster, without a warning", () => {
     const overview = cluster(3, { gateways: 1, brokers: 1, isDevelopment: true });
-    expect(faultToleranceOf(overview)).toMatchObject({ failures: 0, state: "ok" });
-    expect(problemsOf(overview)).toEqual([]);
+    expect(assessFaultTolerance(overview)).toMatchObject({ failures: 0, state: "ok" });
+    expect(findProblems(overview)).toEqual([]);
   });
 });

@@ -2,7 +2,7 @@
 import type { Problem } from "./advice";
 import type { BasicOverview, Overview } from "./overview";
 import type { ServiceCounts } from "./processes";
-import { reserveOf } from "./reserve";
+import { assessQuorum } from "./reserve";
 
 /** The `subject` of the findings about fault tolerance. */
 export const FAULT_TOLERANCE = "fault tolerance";
@@ -21,11 +21,11 @@ interface ServiceCount {
 }
 
 /** Computes the fault tolerance of a cluster that has a quorum. */
-export function faultToleranceOf({
+export function assessFaultTolerance({
   members,
   serviceCounts,
 }: Pick<Overview, "members" | "serviceCounts">): FaultTolerance {
-  const { spare, state } = reserveOf(members);
+  const { spare, state } = assessQuorum(members);
   if (spare <= 0) return { failures: 0, state, text: "one more failure stops the cluster" };
   const services = listServiceCounts(serviceCounts);
   const { isDevelopment } = serviceCounts;
@@ -55,7 +55,7 @@ export function faultToleranceOf({
 
 /** Returns a warning if the quorum would survive a failure, but a service is a single point of failure. */
 export function singleServiceProblem({ members, serviceCounts }: BasicOverview): Problem | undefined {
-  if (serviceCounts === undefined || serviceCounts.isDevelopment || reserveOf(members).spare <= 0)
+  if (serviceCounts === undefined || serviceCounts.isDevelopment || assessQuorum(members).spare <= 0)
     return undefined;
   const single = listServiceCounts(serviceCounts).filter(({ running }) => running <= 1);
   if (single.length === 0) return undefined;
@@ -66,7 +66,7 @@ export function singleServiceProblem({ members, serviceCounts }: BasicOverview):
   return {
     subject: FAULT_TOLERANCE,
     state: "warning",
-    text: faultToleranceOf({ members, serviceCounts }).text,
+    text: assessFaultTolerance({ members, serviceCounts }).text,
     remedy: runAdvice + brokerAdvice,
   };
 }

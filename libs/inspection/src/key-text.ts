@@ -47,7 +47,7 @@ export function keyLabel(text: string, lengthMax = 120): string {
 }
 
 /** Decodes a {@link keyText}. A `%` without two hexadecimal digits stands for itself. */
-export function keyOfText(text: string): Uint8Array {
+export function parseKeyText(text: string): Uint8Array {
   const bytes = ENCODER.encode(text);
   if (!text.includes("%")) return bytes;
   const digitAt = (offset: number): number => DIGIT_VALUES[bytes[offset] ?? 0]!;

@@ -11,7 +11,7 @@ const SHORTEST_MS = 1 / 32;
 /** The number of buckets. The last one begins at two minutes, and has no upper bound. */
 export const LATENCY_RANGES = 67;
 
-export function latencyRangeOf(ms: number): number {
+export function latencyBucketOf(ms: number): number {
   if (ms <= SHORTEST_MS) return 0;
   return Math.min(LATENCY_RANGES - 1, Math.floor(BUCKETS_PER_DOUBLING * Math.log2(ms / SHORTEST_MS)));
 }
@@ -21,7 +21,7 @@ export function latencyRangeOf(ms: number): number {
  *
  * @param counts A count for each range.
  */
-export function latenciesOf(counts: Uint32Array): Latencies | undefined {
+export function trimLatencies(counts: Uint32Array): Latencies | undefined {
   const first = counts.findIndex((count) => count > 0);
   const last = counts.findLastIndex((count) => count > 0);
   return first < 0 ? undefined : { first, counts: [...counts.subarray(first, last + 1)] };
@@ -33,7 +33,7 @@ export function totalLatencies(histograms: readonly (Latencies | undefined)[]): 
   const total = new Uint32Array(LATENCY_RANGES);
   for (const histogram of histograms)
     histogram?.counts.forEach((count, index) => (total[histogram.first + index]! += count));
-  return latenciesOf(total);
+  return trimLatencies(total);
 }
 
 /** Estimates the time within which `percent` of the requests ended. */

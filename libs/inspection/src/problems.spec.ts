@@ -6,7 +6,7 @@ import {
   type MemberOverview,
   type Overview,
 } from "./overview";
-import { problemsOf, verdictOf } from "./problems";
+import { findProblems, summarizeHealth } from "./problems";
 import { historyText } from "./usage";
 
 const GIB = 2 ** 30;
@@ -50,12 +50,12 @@ function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
 describe("a gateway without a broker", () => {
   it("names the broker, and blames no member that it can't ask", () => {
     const overview = { ...cluster("ddd"), isWithoutBroker: true };
-    expect(verdictOf(overview)).toEqual({ state: "error", text: expect.stringContaining("no broker") });
-    expect(problemsOf(overview)).toMatchObject([{ subject: "broker", state: "error" }]);
+    expect(summarizeHealth(overview)).toEqual({ state: "error", text: expect.stringContaining("no broker") });
+    expect(findProblems(overview)).toMatchObject([{ subject: "broker", state: "error" }]);
   });
 
   it("only warns while it still reaches a leader and its majority", () => {
-    const problems = problemsOf({ ...cluster("Lfd"), isWithoutBroker: true });
+    const problems = findProblems({ ...cluster("Lfd"), isWithoutBroker: true });
     expect(problems.map(({ subject, state }) => `${subject} ${state}`)).toEqual([
       "broker warning",
       "m3 warning",
@@ -76,11 +76,11 @@ describe("verdictOf", () => {
     ["fdd", "error", "As this gateway sees it"],
     ["", "error", "No member answers"],
   ])("judges %j", (roles, state, text) => {
-    expect(verdictOf(cluster(roles))).toEqual({ state, text: expect.stringContaining(text) });
+    expect(summarizeHealth(cluster(roles))).toEqual({ state, text: expect.stringContaining(text) });
   });
 
   it("doesn't call a cluster well that refuses puts", () => {
-    expect(verdictOf({ ...cluster("Lff"), alarms: [{ type: "NOSPACE", memberId: "0" }] }).state).toBe(
+    expect(summarizeHealth({ ...cluster("Lff"), alarms: [{ type: "NOSPACE", memberId: "0" }] }).state).toBe(
       "error",
     );
   });
@@ -100,11 +100,11 @@ describe("problemsOf", () => {
       /^If m2 still has its data, start it.*empty disks.*`quorate recover --data-dir \/data` on the machine of m1\./,
     ],
   ])("first tells the way out of %s", (roles, remedy) => {
-    expect(problemsOf(cluster(roles))[0]?.remedy).toMatch(remedy);
+    expect(findProblems(cluster(roles))[0]?.remedy).toMatch(remedy);
   });
 
   it.each(["fd", "fdd", "Ldd", "ffd", "ddd"])("advises no removal in %s, where none can work", (roles) => {
-    expect(JSON.stringify(problemsOf(cluster(roles)))).not.toContain("remove");
+    expect(JSON.stringify(findProblems(cluster(roles)))).not.toContain("remove");
   });
 
   it.each([
@@ -117,7 +117,7 @@ describe("problemsOf", () => {
     (role, healing, silentSince) => {
       const overview = cluster("Lffd", { settings: { [HEALING_SETTING]: healing } });
       const members = overview.members.with(3, { ...overview.members[3]!, role, silentSince });
-      const { remedy } = problemsOf({ ...overview, members }).find(({ subject }) => subject === "m4")!;
+      const { remedy } = findProblems({ ...overview, members }).find(({ subject }) => subject === "m4")!;
       expect(remedy).toMatch(/^Start m4/);
       expect(remedy).not.toContain("remove");
     },
@@ -128,7 +128,7 @@ describe("problemsOf", () => {
     ["Lfd", "off", /member remove 2\. With --auto-heal/],
     ["fdd", "on", /Healing waits for a majority/],
   ])("tells for %s what happens with healing %s", (roles, healing, remedy) => {
-    const problems = problemsOf(cluster(roles, { settings: { [HEALING_SETTING]: healing } }));
+    const problems = findProblems(cluster(roles, { settings: { [HEALING_SETTING]: healing } }));
     expect(problems.find(({ subject }) => subject === "m3")?.remedy).toMatch(remedy);
   });
 
@@ -141,7 +141,7 @@ describe("problemsOf", () => {
     [{ settings: { quota: "2 GiB" } }, ["the quota differs: m1 has 2 GiB, m2 has 8 GiB"]],
     [{ settings: { quota: "8 GiB", "of a newer build": "on" } }, []],
   ])("judges a member with %j", (machine, texts) => {
-    expect(problemsOf(cluster("Lf", machine)).map(({ text }) => text)).toEqual(texts);
+    expect(findProblems(cluster("Lf", machine)).map(({ text }) => text)).toEqual(texts);
   });
 
   it("says of a silent learner that the majority doesn't need it, and that no spare replaces it", () => {
@@ -151,7 +151,7 @@ describe("problemsOf", () => {
       state: undefined,
       silentSince: -TEN_MINUTES,
     });
-    expect(problemsOf({ ...overview, members })).toMatchObject([
+    expect(findProblems({ ...overview, members })).toMatchObject([
       {
         subject: "m4",
         remedy:
@@ -165,10 +165,10 @@ describe("problemsOf", () => {
     [false, /^a member of the cluster that quorate recover replaced still runs at https:\/\/other/],
   ])("calls two clusters an error, in the former one: %s", (isSuccessor, text) => {
     const overview = cluster("Lff", { otherCluster: { url: "https://other", isSuccessor } });
-    expect(problemsOf(overview)).toMatchObject([
+    expect(findProblems(overview)).toMatchObject([
       { state: "error", text: expect.stringMatching(text) as string },
     ]);
-    expect(verdictOf(overview).state).toBe("error");
+    expect(summarizeHealth(overview).state).toBe("error");
   });
 
   it("promises compaction by space", () => {
@@ -180,7 +180,7 @@ describe("problemsOf", () => {
       ...one,
       state: { ...one.state!, usedBytes: 90, quotaBytes: 100 },
     }));
-    const problem = problemsOf({ ...overview, members }).find(({ subject }) => subject === "space");
+    const problem = findProblems({ ...overview, members }).find(({ subject }) => subject === "space");
     expect(problem?.remedy).toContain("Automatic compaction is on");
     expect(historyText(overview).slice(-16)).toContain("keeps 5 s");
   });
@@ -196,12 +196,12 @@ describe("problemsOf", () => {
       ],
     ],
   ])("gives a program the steps for %s", (roles, actions) => {
-    expect(problemsOf(cluster(roles)).map(({ action }) => action)).toEqual(actions);
+    expect(findProblems(cluster(roles)).map(({ action }) => action)).toEqual(actions);
   });
 
   it.each(["Lff", "fdd"])("warns of kept writes in %s", (roles) => {
     const keptWrites = [{ path: "/data/former-1", fromRevision: 5, toRevision: 9 }];
-    expect(problemsOf(cluster(roles, { keptWrites }))).toContainEqual({
+    expect(findProblems(cluster(roles, { keptWrites }))).toContainEqual({
       subject: "kept writes",
       state: "warning",
       text: expect.stringContaining("m1 has quarantined revisions 5 to 9 in /data/former-1") as string,
@@ -212,18 +212,18 @@ describe("problemsOf", () => {
 
   it("only warns of another cluster that may have no leader", () => {
     const overview = cluster("Lff", { otherCluster: { url: "m9", isSuccessor: false, mayBeIdle: true } });
-    expect(problemsOf(overview)).toMatchObject([{ state: "warning", action: { kind: "choose-cluster" } }]);
-    expect(verdictOf(overview).state).toBe("ok");
+    expect(findProblems(overview)).toMatchObject([{ state: "warning", action: { kind: "choose-cluster" } }]);
+    expect(summarizeHealth(overview).state).toBe("ok");
   });
 
   it("tells what healing waits for", () => {
-    expect(problemsOf({ ...cluster("Lff"), healing: "m3 must catch up." })).toMatchObject([
+    expect(findProblems({ ...cluster("Lff"), healing: "m3 must catch up." })).toMatchObject([
       { subject: "healing", text: "m3 must catch up" },
     ]);
   });
 
   it("names an alarm before a missing member, each with its next step", () => {
-    const problems = problemsOf({ ...cluster("Lfd"), alarms: [{ type: "NOSPACE", memberId: "0" }] });
+    const problems = findProblems({ ...cluster("Lfd"), alarms: [{ type: "NOSPACE", memberId: "0" }] });
     expect(problems.map(({ remedy }) => remedy)).toEqual([
       expect.stringContaining("compact"),
       expect.stringContaining("member remove 2"),
@@ -241,7 +241,7 @@ describe("the clocks of members", () => {
       ...member,
       state: { ...member.state!, machine: { ...member.state!.machine!, time: at === 0 ? 0 : apartMs } },
     }));
-    const found = problemsOf({ ...overview, members }).filter(({ subject }) => subject === "clocks");
+    const found = findProblems({ ...overview, members }).filter(({ subject }) => subject === "clocks");
     expect(found.map(({ text }) => text)).toEqual(texts);
   });
 });

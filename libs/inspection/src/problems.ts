@@ -19,7 +19,7 @@ import {
   type Situation,
 } from "./advice";
 import { durationText, numberText, sizeText, minuteText } from "./amounts";
-import { faultToleranceOf, singleServiceProblem } from "./fault-tolerance";
+import { assessFaultTolerance, singleServiceProblem } from "./fault-tolerance";
 import {
   HEALING_SETTING,
   type BasicOverview,
@@ -31,11 +31,11 @@ import {
 import type { OwnedCredential } from "./processes";
 import { queueProblems } from "./queue-problems";
 import { fullQuotaProblems } from "./quota-problems";
-import { linkProblem, reserveOf } from "./reserve";
+import { linkProblem, assessQuorum } from "./reserve";
 import { credentialProblem, lostBrokerProblem, serviceProblems } from "./service-problems";
 import { isShownAsVoter } from "./shown-role";
 import { standbySiteProblems } from "./sites";
-import { witnessOf, witnessProblem } from "./witness";
+import { summarizeWitness, witnessProblem } from "./witness";
 
 /** The median fsync latency above which a disk counts as slow. A good disk nearly always syncs within 10 ms. */
 const SYNC_MS_MAX = 25;
@@ -54,11 +54,11 @@ export interface Verdict {
 }
 
 /** Says whether the cluster works, and how many more failures it survives. */
-export function verdictOf(overview: Overview): Verdict {
+export function summarizeHealth(overview: Overview): Verdict {
   const { members, alarms, watchFault } = overview;
-  const { voters, up, spare: margin } = reserveOf(members);
+  const { voters, up, spare: margin } = assessQuorum(members);
   const countText = `${up} of ${voters} voting members ${up === 1 ? "is" : "are"} up.`;
-  if (overview.isWithoutBroker === true && !situationOf(overview).hasLeader)
+  if (overview.isWithoutBroker === true && !getRemedyContext(overview).hasLeader)
     return { state: "error", text: "This gateway has no broker, so it can't reach the members." };
   if (voters === 0) return { state: "error", text: "No member answers." };
   if (margin < 0 && isMajority(up, voters))
@@ -77,7 +77,7 @@ export function verdictOf(overview: Overview): Verdict {
   if (watchFault !== undefined) return { state: "error", text: `${countText} Watches get no events.` };
   if (missingVotersProblem(members) !== undefined)
     return { state: "error", text: `${countText} It had more before its recovery.` };
-  const { state, text } = faultToleranceOf(overview);
+  const { state, text } = assessFaultTolerance(overview);
   return { state, text: `${countText} ${text.charAt(0).toUpperCase()}${text.slice(1)}.` };
 }
 
@@ -86,7 +86,7 @@ export function verdictOf(overview: Overview): Verdict {
  *
  * @param context The state of the whole cluster. Needed if the overview lists only some of the members.
  */
-export function problemsOf(overview: BasicOverview, context = situationOf(overview)): Problem[] {
+export function findProblems(overview: BasicOverview, context = getRemedyContext(overview)): Problem[] {
   const { members, alarms, healing, details } = overview;
   const brokerProblem = overview.isWithoutBroker
     ? lostBrokerProblem(details?.lostBroker, context.hasLeader)
@@ -141,7 +141,7 @@ function errorsFirst(a: Problem, b: Problem): number {
 }
 
 /** Derives the context for remedies from an overview. A leader without a quorum doesn't count: it takes a moment to step down, and can change nothing meanwhile. */
-export function situationOf({ members }: BasicOverview): Situation {
+export function getRemedyContext({ members }: BasicOverview): Situation {
   const settings = members.flatMap(({ state }) => state?.machine?.settings[HEALING_SETTING] ?? []);
   return {
     hasLeader: members.some(({ role }) => role === "leader") && hasMajority(members),
@@ -155,9 +155,9 @@ export function situationOf({ members }: BasicOverview): Situation {
 /** Whether a quorum of the voters responds. A member that responds keeps the leader from stepping down, even while it acknowledges no writes. */
 function hasMajority(members: readonly MemberOverview[]): boolean {
   return (
-    reserveOf(
+    assessQuorum(
       members.map(({ id, role, state }) => ({ id, role, state: state && {} })),
-      witnessOf(members),
+      summarizeWitness(members),
     ).spare >= 0
   );
 }

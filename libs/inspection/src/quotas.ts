@@ -28,7 +28,7 @@ export interface QuotaGauge {
 }
 
 /** Returns a gauge for each limit whose use is known. */
-export function gaugesOf(
+export function toQuotaGauges(
   { kind, name }: Pick<QuotaGauge, "kind" | "name">,
   limits: Amounts,
   usage: Amounts,

@@ -2,7 +2,7 @@ import { spareVotersOverLinks } from "@quorate/quorum";
 import type { Problem } from "./advice";
 import type { MachineFacts, MemberOverview, MemberState } from "./overview";
 import { isShownAsVoter } from "./shown-role";
-import { witnessOf } from "./witness";
+import { summarizeWitness } from "./witness";
 
 /** The fields of a member that decide whether it counts towards a quorum. */
 export type Participant = Pick<MemberOverview, "role" | "absence"> & {
@@ -41,7 +41,7 @@ export function canTalk(a: Participant, b: Participant): boolean {
  *
  * @param witness The state of the witness. Needed if `members` omits the members' reports about it.
  */
-export function reserveOf(members: readonly Participant[], witness = witnessOf(members)): Reserve {
+export function assessQuorum(members: readonly Participant[], witness = summarizeWitness(members)): Reserve {
   const voters = members.filter(isShownAsVoter);
   const up = voters.filter(isUp);
   const margin = spareVotersOverLinks(up, voters.length, canTalk, {

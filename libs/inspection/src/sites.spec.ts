@@ -1,7 +1,7 @@
 import { sampleState } from "../testing/sample-machine";
 import type { MachineFacts, MemberOverview } from "./overview";
-import { linkProblem, reserveOf } from "./reserve";
-import { sitesOf, siteText } from "./sites";
+import { linkProblem, assessQuorum } from "./reserve";
+import { groupBySite, siteText } from "./sites";
 
 function member(id: string, site?: string, machine: Partial<MachineFacts> = {}): MemberOverview {
   return {
@@ -16,11 +16,11 @@ function member(id: string, site?: string, machine: Partial<MachineFacts> = {}):
 }
 
 const survived = (members: MemberOverview[]): string[] =>
-  sitesOf(members).flatMap(({ name, isLossSurvived }) => (isLossSurvived ? name : []));
+  groupBySite(members).flatMap(({ name, isLossSurvived }) => (isLossSurvived ? name : []));
 
 describe("the sites of a cluster", () => {
   it("are none without --site", () => {
-    expect(sitesOf([member("1"), member("2")])).toEqual([]);
+    expect(groupBySite([member("1"), member("2")])).toEqual([]);
   });
 
   it("say whose loss is survived, and how far apart they are", () => {
@@ -29,7 +29,7 @@ describe("the sites of a cluster", () => {
       member("2", "west", { roundTripsMs: { 1: 1, 3: 40 } }),
       member("3", "east"),
     ];
-    expect(sitesOf(members).map(siteText)).toEqual([
+    expect(groupBySite(members).map(siteText)).toEqual([
       "m3; survives the loss of site east: yes",
       "m1, m2; survives the loss of site west: no; 40 ms to east",
     ]);
@@ -42,7 +42,7 @@ describe("the sites of a cluster", () => {
       isStandby: true,
       lag: { seconds: 0, revisions: 0 },
     } as const;
-    const textWith = (one: MemberOverview): string => siteText(sitesOf([member("1", "west"), one])[0]!);
+    const textWith = (one: MemberOverview): string => siteText(groupBySite([member("1", "west"), one])[0]!);
     expect(textWith(standby)).toMatch(/^m2; standby, 0 s and 0 revisions behind;/);
     expect(textWith({ ...standby, state: undefined })).toMatch(/^m2 \(down\); standby, lag unknown;/);
   });
@@ -62,14 +62,14 @@ describe("two members that can't reach each other", () => {
 
   it("are no majority, and are named", () => {
     const members = [a, member("2", "b", { unreached: ["1"] }), c];
-    expect(reserveOf(members)).toMatchObject({ up: 3, spare: 0, state: "warning" });
+    expect(assessQuorum(members)).toMatchObject({ up: 3, spare: 0, state: "warning" });
     expect(survived(members)).toEqual(["a", "b"]);
     expect(linkProblem(members)?.text).toMatch(/each other: m1 and m2$/);
   });
 
   it("are one if only one of them says so, as just after a start", () => {
     const members = [a, member("2", "b"), c];
-    expect(reserveOf(members).spare).toBe(1);
+    expect(assessQuorum(members).spare).toBe(1);
     expect(linkProblem(members)).toBeUndefined();
   });
 });

@@ -2,9 +2,9 @@ import { isStandby, standbySitesOf } from "@quorate/quorum";
 import type { Problem } from "./advice";
 import { numberText } from "./amounts";
 import type { MemberOverview } from "./overview";
-import { isUp, reserveOf } from "./reserve";
+import { isUp, assessQuorum } from "./reserve";
 import { isShownAsVoter } from "./shown-role";
-import { witnessOf } from "./witness";
+import { summarizeWitness } from "./witness";
 
 /** The members with the same `--site`, such as one data center. */
 export interface SiteOverview {
@@ -22,7 +22,7 @@ export interface SiteOverview {
 }
 
 /** Groups the members by their sites, which are sorted by name. A member without a site belongs to none. */
-export function sitesOf(members: readonly MemberOverview[]): SiteOverview[] {
+export function groupBySite(members: readonly MemberOverview[]): SiteOverview[] {
   const names = [...new Set(members.flatMap(({ site }) => site ?? []))].sort();
   const membersAt = (name: string): MemberOverview[] => members.filter(({ site }) => site === name);
   return names.map((name) => {
@@ -37,7 +37,7 @@ export function sitesOf(members: readonly MemberOverview[]): SiteOverview[] {
       name,
       members: membersAt(name).map((member) => member.name),
       down: membersAt(name).flatMap((member) => (isUp(member) ? [] : member.name)),
-      isLossSurvived: reserveOf(withoutSite, witnessOf(members)).spare >= 0,
+      isLossSurvived: assessQuorum(withoutSite, summarizeWitness(members)).spare >= 0,
       ...(standbySitesOf(members, isShownAsVoter).includes(name) && { standby: { lag: mostUpToDate?.lag } }),
       roundTrips: names.flatMap((site) => {
         const times = membersAt(name).flatMap(({ state }) =>

@@ -19,10 +19,10 @@ export function mostWatching(entries: Iterable<NamedWatchers>): NamedWatchers[] 
     (a, b) => b.watchers - a.watchers,
   );
   const top = sorted.filter(({ name }) => name !== OTHERS).slice(0, NAMES_MAX);
-  const otherCount = watcherCountOf(sorted) - watcherCountOf(top);
+  const otherCount = countWatchers(sorted) - countWatchers(top);
   return otherCount === 0 ? top : [...top, { name: OTHERS, watchers: otherCount }];
 }
 
-export function watcherCountOf(entries: readonly NamedWatchers[]): number {
+export function countWatchers(entries: readonly NamedWatchers[]): number {
   return entries.reduce((count, { watchers }) => count + watchers, 0);
 }

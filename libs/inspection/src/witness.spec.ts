@@ -1,8 +1,8 @@
 import { sampleState } from "../testing/sample-machine";
 import type { MemberOverview, WitnessFacts } from "./overview";
-import { problemsOf } from "./problems";
-import { reserveOf } from "./reserve";
-import { sitesOf } from "./sites";
+import { findProblems } from "./problems";
+import { assessQuorum } from "./reserve";
+import { groupBySite } from "./sites";
 import { witnessProblem } from "./witness";
 
 type WitnessView = Partial<WitnessFacts> | "down";
@@ -44,7 +44,7 @@ describe("the reserve of a cluster with a witness", () => {
     [[{}, { object: "old" }], 0, /until then losing half of the voters loses quorum/],
   ])("is for %j the loss of %i", (facts, spare, text) => {
     const members = voters(...facts);
-    expect(reserveOf(members).spare).toBe(spare);
+    expect(assessQuorum(members).spare).toBe(spare);
     expect(witnessProblem(members)?.text).toEqual(text && expect.stringMatching(text));
   });
 
@@ -55,13 +55,13 @@ describe("the reserve of a cluster with a witness", () => {
 
   it("is the first problem of a half that waits for the other one", () => {
     const claimed: WitnessView = { state: "claimed", half: ["1", "2"] };
-    const [first] = problemsOf({ time: 0, alarms: [], members: voters("down", "down", claimed, claimed) });
+    const [first] = findProblems({ time: 0, alarms: [], members: voters("down", "down", claimed, claimed) });
     expect(first!.text).toMatch(/^m1 and m2 have claimed it/);
   });
 
   it("covers either site of two, and after a claim only the other one", () => {
     const survived = (...facts: WitnessView[]): string[] =>
-      sitesOf(voters(...facts)).flatMap(({ name, isLossSurvived }) => (isLossSurvived ? name : []));
+      groupBySite(voters(...facts)).flatMap(({ name, isLossSurvived }) => (isLossSurvived ? name : []));
     expect(survived({}, {}, {}, {})).toEqual(["east", "west"]);
     expect(survived({ state: "changing" }, {}, {}, {})).toEqual([]);
     expect(survived({ state: "claimed", half: ["1", "2"] }, {}, {}, {})).toEqual(["east"]);

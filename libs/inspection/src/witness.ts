@@ -16,7 +16,7 @@ export interface WitnessReporter extends Pick<MemberOverview, "role"> {
 }
 
 /** Combines the voters' reports about the witness. It is "open" only if every responding voter has found the same open object. Returns `undefined` if the cluster has no witness. */
-export function witnessOf(members: readonly WitnessReporter[]): WitnessOverview | undefined {
+export function summarizeWitness(members: readonly WitnessReporter[]): WitnessOverview | undefined {
   const reports = members
     .filter(isShownAsVoter)
     .flatMap(({ name, role, state }) =>
@@ -58,7 +58,7 @@ export function witnessText(
 }
 
 export function witnessProblem(members: readonly MemberOverview[]): Problem | undefined {
-  const witness = witnessOf(members);
+  const witness = summarizeWitness(members);
   const behind = members.flatMap(({ name, state }) =>
     state?.machine?.witness?.isBehind === true ? name : [],
   );

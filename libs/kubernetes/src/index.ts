@@ -2,7 +2,7 @@ export { compareValues, type CompareOptions, type Comparison } from "./comparing
 export { describeChange, type Change, type KeyWrite } from "./comparing/describe-change";
 export { differenceLines, type Difference } from "./comparing/difference";
 export { noiseOfKey, type Noise } from "./comparing/noise";
-export { decodeValue, objectOf, type StoredValue } from "./decoding/decode-value";
+export { decodeValue, decodeObject, type StoredValue } from "./decoding/decode-value";
 export { describeObject, type DisplayOptions, type ObjectDescription } from "./decoding/describe-object";
 export { protobufFields, WIRE_TYPE, type ProtobufField } from "./decoding/protobuf-fields";
 export {

@@ -37,7 +37,7 @@ interface Lease extends LeaseView {
 /** A heap entry with the time at which the lessor next checks a lease. A renewal doesn't move it, so the most frequent operation costs O(1). */
 interface LeaseTimer extends HeapItem {
   readonly id: LeaseId;
-  at: number;
+  dueAt: number;
 }
 
 /**
@@ -139,7 +139,7 @@ export class Lessor {
       const lease = this.#takeDue(this.#deadlines, now);
       if (lease === undefined) break;
       // The lease was renewed after it was added to the heap.
-      if (lease.deadline > lease.expiry.at) this.#armExpiryTimer(lease);
+      if (lease.deadline > lease.expiry.dueAt) this.#armExpiryTimer(lease);
       else expired.push(lease);
     }
     return expired;
@@ -174,7 +174,7 @@ export class Lessor {
 
   #takeDue(heap: Heap<LeaseTimer>, now: number): Lease | undefined {
     const first = heap.items[0];
-    if (first === undefined || first.at > now) return undefined;
+    if (first === undefined || first.dueAt > now) return undefined;
     heap.delete(first);
     return this.#leases.get(first.id);
   }
@@ -189,8 +189,8 @@ export class Lessor {
       deadline,
       checkpointed: remainingSeconds > 0,
       checkpointAt: 0,
-      expiry: { id, at: 0, heapIndex: -1 },
-      checkpoint: { id, at: 0, heapIndex: -1 },
+      expiry: { id, dueAt: 0, heapIndex: -1 },
+      checkpoint: { id, dueAt: 0, heapIndex: -1 },
     };
     this.#leases.set(id, lease);
     this.#armExpiryTimer(lease);
@@ -216,10 +216,10 @@ export class Lessor {
 /** Adds a timer to the heap. A timer that is already in the heap keeps its time. */
 function schedule(heap: Heap<LeaseTimer>, timer: LeaseTimer, dueAt: number): void {
   if (timer.heapIndex >= 0) return;
-  timer.at = dueAt;
+  timer.dueAt = dueAt;
   heap.set(timer);
 }
 
 function isEarlier(a: LeaseTimer, b: LeaseTimer): boolean {
-  return a.at < b.at || (a.at === b.at && a.id < b.id);
+  return a.dueAt < b.dueAt || (a.dueAt === b.dueAt && a.id < b.id);
 }

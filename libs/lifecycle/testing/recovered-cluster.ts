@@ -35,7 +35,7 @@ export const REQUEST = {
   source: OLD,
   fork: FORK,
   others: [],
-  at: REPLACED_AT,
+  confirmedAt: REPLACED_AT,
   revision: 1000,
 };
 
@@ -51,6 +51,6 @@ export function sideReport(state: SideReport["state"]): SideReport {
 }
 
 /** Reviews a member of one side, which has only just met the other. */
-export function reviewedIn(lineage: Lineage, overrides: Partial<ReviewInput>, hasLeader = true): Review {
+export function reviewInCluster(lineage: Lineage, overrides: Partial<ReviewInput>, hasLeader = true): Review {
   return reviewed({ lineage, record: RUN, metMs: 0, ...overrides }, 1, hasLeader);
 }

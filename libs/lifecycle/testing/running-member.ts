@@ -13,7 +13,7 @@ export function createReviewInput(overrides: Partial<ReviewInput>, initialMember
     ...FLAGS,
     initialMembers: Array.from({ length: initialMemberCount }, (_, index) => ({ id: BigInt(index + 1), name: `m${index + 1}` })),
     peerUrls: ["http://new1"],
-    brokersOf: (cluster, id) => (id % 2n === 1n ? `${cluster}~${id}` : cluster),
+    brokerClusterName: (cluster, id) => (id % 2n === 1n ? `${cluster}~${id}` : cluster),
   };
   const { clusterId } = overrides.lineage ?? OWN_LINEAGE;
   const own = { clusterId, revision: 5, lastIndex: 9, appliedIndex: 9, hasLeader };

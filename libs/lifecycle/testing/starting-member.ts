@@ -25,8 +25,8 @@ export const FLAGS: Flags = {
   isSeparateNode: false,
   callWaitMs: 0,
   joinWaitMs: 0,
-  clusterIdOf: () => 8n,
-  brokersOf: (cluster) => cluster,
+  deriveClusterId: () => 8n,
+  brokerClusterName: (cluster) => cluster,
 };
 export const RAFT_NODE = {
   givenIds: { memberId: 1n, clusterId: 8n },

@@ -1,11 +1,11 @@
-import { ancestorsOf, withLossConfirmed } from "./ancestors";
+import { ancestorsAfterRecovery, withLossConfirmed } from "./ancestors";
 import { ANY_MARK, recoveryConfirmedAt, type Ancestor, type Lineage } from "./lineage";
 import { supersedes } from "./rank-clusters";
 
 it("a recovered cluster replaces its source at the fork, and the ancestors of the source", () => {
   const fork = { term: 2, index: 9, revision: 4 };
   const source = { clusterId: 2n, mark: 7, ancestors: [{ clusterId: 1n, fork: { ...fork, index: 3 } }] };
-  expect(ancestorsOf(source, fork, [source], 50)).toEqual([
+  expect(ancestorsAfterRecovery(source, fork, [source], 50)).toEqual([
     { clusterId: 2n, mark: 7, fork, replacedAt: 50 },
     ...source.ancestors,
   ]);
@@ -18,7 +18,7 @@ it("a recovered cluster names each replaced cluster once, as exactly as it is kn
     ancestors: ancestors.map((id) => ({ clusterId: id, fork })),
   });
   const others = [cluster(1n, ANY_MARK), cluster(2n, 8), cluster(2n, ANY_MARK), cluster(4n, undefined, 5n)];
-  expect(ancestorsOf(cluster(2n, 7, 1n), fork, others, 50)).toEqual([
+  expect(ancestorsAfterRecovery(cluster(2n, 7, 1n), fork, others, 50)).toEqual([
     { clusterId: 2n, mark: 7, fork, replacedAt: 50 },
     { clusterId: 1n, fork },
     { clusterId: 2n, mark: 8, replacedAt: 50 },

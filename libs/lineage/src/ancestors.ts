@@ -19,7 +19,7 @@ export const KEEP_GRACE_MS = 60_000;
  * @param others The clusters of the other copies, and of the directory.
  * @param replacedAt The time of this recovery.
  */
-export function ancestorsOf(
+export function ancestorsAfterRecovery(
   source: Lineage,
   fork: Fork,
   others: readonly Lineage[],

@@ -1,5 +1,5 @@
 import {
-  ancestorIn,
+  findAncestor,
   continuesLog,
   isSameCluster,
   type Ancestor,
@@ -7,7 +7,7 @@ import {
   type LogEnd,
   type Fork,
 } from "./lineage";
-import { endOf, partingOf, type RecentChanges } from "./recent-changes";
+import { endRevisionOf, findDivergence, type RecentChanges } from "./recent-changes";
 
 /** A copy of a cluster's data: a member's replica, or a backup. */
 export interface Copy {
@@ -39,7 +39,7 @@ export function compareCopies(copy: Copy, other: Copy): Relation {
   if (copyAsAncestor !== undefined) return passesFork(copy, copyAsAncestor) ? "diverged" : "behind";
   const otherAsAncestor = ancestorOfCopy(copy, other.lineage);
   if (otherAsAncestor !== undefined) return passesFork(other, otherAsAncestor) ? "diverged" : "ahead";
-  const areSiblings = copy.lineage.ancestors.some((ancestor) => ancestorIn(other.lineage, ancestor));
+  const areSiblings = copy.lineage.ancestors.some((ancestor) => findAncestor(other.lineage, ancestor));
   return areSiblings ? "diverged" : "unrelated";
 }
 
@@ -50,7 +50,7 @@ export function compareWithCluster(copy: Copy, lineage: Lineage): Relation {
 
 /** Like `findAncestor`, but the fork is capped at the end of this copy's log. */
 export function ancestorOfCopy({ lineage, last, committed }: Copy, other: Lineage): Ancestor | undefined {
-  return ancestorIn(
+  return findAncestor(
     { ancestors: ancestorsUpTo(lineage, { ...last, revision: committed?.revision ?? 0 }) },
     other,
   );
@@ -73,7 +73,7 @@ export function compareLogEnds(a: LogEnd, b: LogEnd): number {
 
 function compareLogs(copy: Copy, other: Copy): Relation {
   const order = compareLogEnds(copy.last, other.last);
-  const divergence = partingOf(copy.changes, other.changes);
+  const divergence = findDivergence(copy.changes, other.changes);
   if (order === 0) return divergence?.isConflict === true ? "diverged" : "equal";
   const [newer, older] = order > 0 ? [copy, other] : [other, copy];
   // In correct Raft, the newer log contains every committed entry of the older one. That can fail if a disk was rolled back, and its member then helped to elect a leader.
@@ -81,7 +81,7 @@ function compareLogs(copy: Copy, other: Copy): Relation {
   const isContradicted =
     divergence === undefined
       ? hasOwnWrites
-      : divergence.revision < endOf(older.changes!) &&
+      : divergence.revision < endRevisionOf(older.changes!) &&
         (hasOwnWrites || divergence.revision <= (older.committed?.revision ?? 0));
   if (isContradicted || lacksCommitted(newer, older)) return "diverged";
   return order > 0 ? "ahead" : "behind";
@@ -91,7 +91,7 @@ function compareLogs(copy: Copy, other: Copy): Relation {
 function lacksCommitted({ last, lacks: lacksEntry, changes }: Copy, { committed }: Copy): boolean {
   const { term, index = 0, revision = 0 } = committed ?? {};
   // Revisions are compared too, because entries that change no key can make a log long enough although it lacks the write.
-  if (changes !== undefined && revision >= endOf(changes)) return true;
+  if (changes !== undefined && revision >= endRevisionOf(changes)) return true;
   return last.index < index || (index > 0 && term !== undefined && lacksEntry?.({ term, index }) === true);
 }
 

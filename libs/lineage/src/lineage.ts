@@ -88,7 +88,7 @@ export function isSameCluster(a: ClusterIdentity, b: ClusterIdentity): boolean {
  *
  * A cluster with a mark matches only an ancestor with that mark. An ancestor without one may be an older cluster with the same id, and a member that yielded to its successor would drop data that were restored on purpose.
  */
-export function ancestorIn(
+export function findAncestor(
   successor: Pick<Lineage, "ancestors">,
   clusterIdentity: ClusterIdentity,
 ): Ancestor | undefined {

@@ -1,9 +1,9 @@
-import { ancestorIn, isSameCluster, recoveryConfirmedAt, type Ancestor, type Lineage } from "./lineage";
+import { findAncestor, isSameCluster, recoveryConfirmedAt, type Ancestor, type Lineage } from "./lineage";
 
 /** Whether `lineage` has replaced or outlived `other`, and so is the cluster to keep. Members, gateways, `quorate recover` and backups all rank clusters by this relation. It is not a partial order: unrelated clusters supersede each other in neither direction, and after a cancelled recovery three clusters can form a cycle. `quorate recover` refuses to choose then. */
 export function supersedes(lineage: Lineage, other: Lineage): boolean {
   if (hasOutlived(other, lineage)) return false;
-  return hasOutlived(lineage, other) || replacementOf(lineage, other) !== undefined;
+  return hasOutlived(lineage, other) || findReplacement(lineage, other) !== undefined;
 }
 
 /**
@@ -11,9 +11,9 @@ export function supersedes(lineage: Lineage, other: Lineage): boolean {
  *
  * Two recoveries of one cluster may know nothing of each other, or may each list the other as an ancestor. Then the later recovery wins. If it doesn't list the earlier one, the operator has not accepted the loss of any write there.
  */
-export function replacementOf(successor: Lineage, own: Lineage): Ancestor | undefined {
-  const ownAsAncestor = ancestorIn(successor, own);
-  const successorAsAncestor = ancestorIn(own, successor);
+export function findReplacement(successor: Lineage, own: Lineage): Ancestor | undefined {
+  const ownAsAncestor = findAncestor(successor, own);
+  const successorAsAncestor = findAncestor(own, successor);
   if (isSameCluster(successor, own)) return undefined;
   if ((ownAsAncestor === undefined) !== (successorAsAncestor === undefined)) return ownAsAncestor;
   const recency = recoveryConfirmedAt(successor) - recoveryConfirmedAt(own) || Number(successor.clusterId - own.clusterId);
@@ -28,7 +28,7 @@ export function replacementOf(successor: Lineage, own: Lineage): Ancestor | unde
 function areSiblings(a: Lineage, b: Lineage): boolean {
   return (
     [a, b].every(({ ancestors }) => ancestors[0]?.nextRevision !== undefined) &&
-    a.ancestors.some((ancestor) => ancestorIn(b, ancestor) !== undefined)
+    a.ancestors.some((ancestor) => findAncestor(b, ancestor) !== undefined)
   );
 }
 

@@ -1,4 +1,4 @@
-import { partingOf } from "./recent-changes";
+import { findDivergence } from "./recent-changes";
 
 /** One letter stands for the changes of each revision. */
 const changes = (fromRevision: number, letters: string) => ({
@@ -34,5 +34,5 @@ it.each([
   ],
   ["nowhere known without a common revision", changes(4, "c"), changes(2, "ab"), undefined],
 ])("two copies part %s", (_, one, other, parting) => {
-  expect([partingOf(one, other), partingOf(other, one)]).toEqual([parting, parting]);
+  expect([findDivergence(one, other), findDivergence(other, one)]).toEqual([parting, parting]);
 });

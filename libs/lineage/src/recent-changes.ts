@@ -22,13 +22,13 @@ export const FIRST_CHANGE = 2;
  *
  * @returns `undefined` if the two know no revision in common.
  */
-export function partingOf(
+export function findDivergence(
   a: RecentChanges | undefined,
   b: RecentChanges | undefined,
 ): Parting | undefined {
   if (a === undefined || b === undefined) return undefined;
   const from = Math.max(a.fromRevision, b.fromRevision);
-  const end = Math.min(endOf(a), endOf(b));
+  const end = Math.min(endRevisionOf(a), endRevisionOf(b));
   if (from >= end && end > FIRST_CHANGE) return undefined;
   for (let revision = from; revision < end; revision += 1)
     if (hashAt(a, revision) !== hashAt(b, revision))
@@ -37,7 +37,7 @@ export function partingOf(
 }
 
 /** Returns the first revision that the copy lacks. */
-export function endOf({ fromRevision, hashes }: RecentChanges): number {
+export function endRevisionOf({ fromRevision, hashes }: RecentChanges): number {
   return fromRevision + hashes.length;
 }
 

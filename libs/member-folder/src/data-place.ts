@@ -2,10 +2,10 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberRecord } from "@quorate/lifecycle";
-import { ownDirectoryIn } from "./member-directory";
+import { resolveMemberDirectory } from "./member-directory";
 import { readMemberRecord, writeMemberRecord } from "./member-record";
 import { LOG_DIRECTORY } from "./node/anchor-of";
-import { isQuarantining, quarantinedIn } from "./node/quarantine";
+import { isQuarantining, listQuarantined } from "./node/quarantine";
 import { readRecord, writeRecord } from "./record/record-file";
 import { RECORD_FILE } from "./record-schema";
 
@@ -23,11 +23,11 @@ export function dataDirectoryHandle(directory: string): DataDirectoryHandle {
   const isSeparateNode =
     [LOG_DIRECTORY, RECORD_FILE].some((name) => existsSync(join(directory, name))) ||
     isQuarantining(directory) ||
-    quarantinedIn(directory).length > 0;
+    listQuarantined(directory).length > 0;
   return {
     directory,
     isSeparateNode,
-    nodeDir: isSeparateNode ? directory : join(ownDirectoryIn(directory), "member"),
+    nodeDir: isSeparateNode ? directory : join(resolveMemberDirectory(directory), "member"),
     read: () => (isSeparateNode ? readRecord(directory) : readMemberRecord(directory)),
     write: (record) =>
       isSeparateNode ? Promise.resolve(writeRecord(directory, record)) : writeMemberRecord(directory, record),

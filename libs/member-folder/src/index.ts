@@ -17,7 +17,7 @@ export {
   INSIDE_ETCD,
   isEtcdDirectory,
   memberDirectory,
-  ownDirectoryIn,
+  resolveMemberDirectory,
   TAKEOVER_FILE,
 } from "./member-directory";
 export {
@@ -29,19 +29,19 @@ export {
 export { readMemberRecord, writeMemberRecord } from "./member-record";
 export { readNodeDirectory } from "./node-folder";
 export { AnchorFile } from "./node/anchor-file";
-export { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
+export { ANCHOR_FILE, readAnchor, LOG_DIRECTORY } from "./node/anchor-of";
 export { namesWithPrefix, nextNumberedName, moveInto } from "./node/aside";
 export {
   type CorruptPart,
   explainFence,
   FENCE_FILE,
   type FenceMarker,
-  fenceOf,
+  readFence,
   parseFenceMarker,
   putFence,
 } from "./node/fence-mark";
 export { BOOT_FILE, recoverMember, RecoveryRefusedError } from "./node/recover-member";
-export { hindranceOnDisk, SCRATCH, quarantinedIn, quarantineData, SOURCES_FILE } from "./node/quarantine";
+export { hindranceOnDisk, SCRATCH, listQuarantined, quarantineData, SOURCES_FILE } from "./node/quarantine";
 export {
   checkTarget,
   unfinishedRestores,
@@ -56,7 +56,7 @@ export { BOOTSTRAP_FILE } from "./migrations/old-record-files";
 export { MEMBER_FILE, readMember, writeMember } from "./record/member-file";
 export {
   changeRecord,
-  directoryIdOf,
+  ensureDirectoryId,
   hasBegun,
   migrateRecord,
   readRecord,

@@ -17,10 +17,10 @@ export const TAKEOVER_FILE = "takeover.json";
  * directory `quorate` in it, so that no file of etcd is touched.
  */
 export function memberDirectory(options: DirectoryOptions): string {
-  return ownDirectoryIn(givenDirectory(options));
+  return resolveMemberDirectory(givenDirectory(options));
 }
 
-export function ownDirectoryIn(directory: string): string {
+export function resolveMemberDirectory(directory: string): string {
   return hasTakenOver(directory) || isUntouchedEtcd(directory) ? join(directory, INSIDE_ETCD) : directory;
 }
 

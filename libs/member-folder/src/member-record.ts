@@ -3,7 +3,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberRecord } from "@quorate/lifecycle";
 import { jsonWithIds } from "@quorate/storage";
-import { ownDirectoryIn } from "./member-directory";
+import { resolveMemberDirectory } from "./member-directory";
 import { readMember, writeMember } from "./record/member-file";
 import { readRecord, writeRecord } from "./record/record-file";
 import { withRecoveredFile, writeRecoveredFile } from "./record/recovered-file";
@@ -15,7 +15,7 @@ import { withRecoveredFile, writeRecoveredFile } from "./record/recovered-file";
  * @throws {StoredMemberError} A file is corrupt.
  */
 export function readMemberRecord(directory: string): MemberRecord {
-  const dataDir = ownDirectoryIn(directory);
+  const dataDir = resolveMemberDirectory(directory);
   const record = readRecord(join(dataDir, "member"));
   const identity =
     readMember(dataDir) ?? (record.membership.state === "active" ? record.identity : undefined);
@@ -24,7 +24,7 @@ export function readMemberRecord(directory: string): MemberRecord {
 
 /** Writes the files whose contents change. */
 export async function writeMemberRecord(directory: string, record: MemberRecord): Promise<void> {
-  const dataDir = ownDirectoryIn(directory);
+  const dataDir = resolveMemberDirectory(directory);
   const { identity } = record;
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   // This file is written first, because a member whose cluster is being replaced must know which cluster to join.

@@ -5,7 +5,7 @@ import { NO_RECORD, type MemberRecord } from "@quorate/lifecycle";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { SlottedAnchor } from "@quorate/storage";
 import { AnchorFile } from "./node/anchor-file";
-import { directoryIdOf, readRecord, writeRecord } from "./record/record-file";
+import { ensureDirectoryId, readRecord, writeRecord } from "./record/record-file";
 import { readNodeDirectory } from "./node-folder";
 
 const UNUSED: MemberRecord = { ...NO_RECORD, directoryId: "d1" };
@@ -46,7 +46,7 @@ describe("a raft-node's directory", () => {
   });
 
   it("keeps the id that the other initial members know", () => {
-    expect(directoryIdOf(join(dataDir, "new"))).toBe(directoryIdOf(join(dataDir, "new")));
+    expect(ensureDirectoryId(join(dataDir, "new"))).toBe(ensureDirectoryId(join(dataDir, "new")));
   });
 });
 

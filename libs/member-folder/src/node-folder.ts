@@ -2,15 +2,15 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Corruption, DiskState, MemberRecord } from "@quorate/lifecycle";
-import { namesIn } from "@quorate/options";
+import { listDataDirectory } from "@quorate/options";
 import { ID } from "@quorate/storage";
-import { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
-import { explainFence, fenceOf } from "./node/fence-mark";
+import { ANCHOR_FILE, readAnchor, LOG_DIRECTORY } from "./node/anchor-of";
+import { explainFence, readFence } from "./node/fence-mark";
 import { isPlacingData } from "./node/first-data";
 import { hasInPlaceIntent } from "./record/order-file";
 import { readRecord } from "./record/record-file";
 import { isHalfRestored } from "./node/target-directory";
-import { isQuarantining, quarantinedIn } from "./node/quarantine";
+import { isQuarantining, listQuarantined } from "./node/quarantine";
 import { RECORD_FILE } from "./record-schema";
 
 /** Returns what a raft-node's directory holds. @throws {StorageFormatError} A newer build wrote its record. */
@@ -21,7 +21,7 @@ export function readNodeDirectory(path: string): DiskState {
     record,
     unfinished: findUnfinishedOperation(path, record),
     contents: classifyContents(path, record),
-    hasQuarantined: quarantinedIn(path).length > 0,
+    hasQuarantined: listQuarantined(path).length > 0,
     corruption: readCorruption(path),
   };
 }
@@ -38,17 +38,17 @@ function classifyContents(path: string, { membership, directoryId }: MemberRecor
   if (membership.state === "active") return has(LOG_DIRECTORY) ? "member" : "log-lost";
   if (directoryId === undefined) {
     if (has(ANCHOR_FILE) || has("state")) return "log-lost";
-    return has() && namesIn(path).some((name) => name !== RECORD_FILE) ? "other-files" : "empty";
+    return has() && listDataDirectory(path).some((name) => name !== RECORD_FILE) ? "other-files" : "empty";
   }
   // A member creates its log before its state. A takeover creates the log last, when the state is complete.
   if (has("state") && !has(LOG_DIRECTORY, "CURRENT")) return "half-taken-over";
   if (!has(LOG_DIRECTORY)) return "empty";
   // A log with a term may have voted, whatever the record says.
-  return (anchorOf(path)?.term ?? 0) > 0 ? "member" : "unused-log";
+  return (readAnchor(path)?.term ?? 0) > 0 ? "member" : "unused-log";
 }
 
 function readCorruption(path: string): Corruption | undefined {
-  const marker = fenceOf(path);
+  const marker = readFence(path);
   return (
     marker && { ...marker, memberId: ID.safeParse(marker.memberId).data, explanation: explainFence(path, marker) }
   );

@@ -32,7 +32,7 @@ export class ClientMemory {
   }
 
   /** Returns the error message for the client if it may not use `bytes` more, and otherwise `undefined`. */
-  refusalOf(owner: Owner, bytes: number): string | undefined {
+  findRefusal(owner: Owner, bytes: number): string | undefined {
     const { bytesMax } = this.options;
     const ownBytes = (this.#bytesByOwner.get(this.#keyOf(owner)) ?? 0) + bytes;
     const reservedBytes =

@@ -2,7 +2,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { AMPLE_BYTES } from "./memory-budget";
-import { memoryLimitOf } from "./memory-limit";
+import { resolveMemoryLimit } from "./memory-limit";
 
 const built = (name: string) => `require(${JSON.stringify(join(__dirname, "../dist", name))})`;
 
@@ -51,7 +51,7 @@ describe("V8's memory reducer, which drops optimized code,", () => {
 
     expect(output).toMatch(/^(?:.*Memory reducer: .*\n)+$/);
     // A container may have less than the limit.
-    expect(output.includes("started GC")).toBe(memoryLimitOf(limit).bytes < AMPLE_BYTES);
+    expect(output.includes("started GC")).toBe(resolveMemoryLimit(limit).bytes < AMPLE_BYTES);
   });
 
   it("doesn't abort a process that turns it off between its collections", async () => {

@@ -9,7 +9,7 @@ export {
 export { FIRST_BYTES, LargeRequests, RETRY_MS, type LargeRequest } from "./large-requests";
 export { fatalBudget, memoryBudget, type CacheBudget, type MemoryBudget } from "./memory-budget";
 export type { ThreadName } from "./memory-cells";
-export { MEMORY_LIMIT_MIN, memoryLimitOf } from "./memory-limit";
+export { MEMORY_LIMIT_MIN, resolveMemoryLimit } from "./memory-limit";
 export { NO_PRESSURE, type MemoryPressure } from "./memory-pressure";
 export { MEMORY_SETTINGS } from "./memory-settings";
 export { incompleteRequests, keepMemoryLimit, processMemory } from "./process-memory";

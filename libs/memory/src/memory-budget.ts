@@ -1,4 +1,4 @@
-import { fatalMemory, memoryLimitOf, type MemoryLimit } from "./memory-limit";
+import { fatalMemory, resolveMemoryLimit, type MemoryLimit } from "./memory-limit";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -99,7 +99,7 @@ export interface MemoryBudget {
  *
  * @param configuredLimit The value of `--memory-limit`.
  */
-export function memoryBudget(configuredLimit: number | undefined, limit = memoryLimitOf(configuredLimit)): MemoryBudget {
+export function memoryBudget(configuredLimit: number | undefined, limit = resolveMemoryLimit(configuredLimit)): MemoryBudget {
   const bytes = Math.max(SIZED_BYTES_MIN, limit.availableBytes ?? limit.bytes);
   const divisibleBytes = bytes - FIXED_BYTES;
   const portion = (divisor: number, min: number, max: number): number =>

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { memoryBudget } from "./memory-budget";
-import { containerMemory, memoryLimitOf } from "./memory-limit";
+import { containerMemory, resolveMemoryLimit } from "./memory-limit";
 import { MEMORY_SETTINGS } from "./memory-settings";
 
 const MIB = 1024 * 1024;
@@ -43,7 +43,7 @@ describe("memoryLimitOf", () => {
     ],
   ])("takes %s", (_what, given, machine, container, limit) => {
     const available = { machineBytes: machine * MIB, containerBytes: container * MIB };
-    expect(memoryLimitOf(given && given * MIB, available)).toEqual(limit);
+    expect(resolveMemoryLimit(given && given * MIB, available)).toEqual(limit);
   });
 });
 

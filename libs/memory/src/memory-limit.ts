@@ -29,7 +29,7 @@ export interface AvailableMemory {
  *
  * @param configuredLimit The value of `--memory-limit`.
  */
-export function memoryLimitOf(
+export function resolveMemoryLimit(
   configuredLimit: number | undefined,
   { machineBytes, containerBytes }: AvailableMemory = availableMemory(),
 ): MemoryLimit {
@@ -60,20 +60,20 @@ function availableMemory(): AvailableMemory {
  * @param root The directory with `proc` and `sys`.
  */
 export function containerMemory(root = "/"): number {
-  const groups = textOf(join(root, "proc/self/cgroup"));
+  const groups = readSystemFile(join(root, "proc/self/cgroup"));
   const v1Group = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(\/.*)$/m.exec(groups)?.[1];
   const mount = join(root, "sys/fs/cgroup", v1Group === undefined ? "" : "memory");
   const files = v1Group === undefined ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
   let lowest = Infinity;
   // A container may see its own cgroup at the root, while the listed path is the host's and doesn't exist inside.
   for (let group = v1Group ?? /^0::(\/.*)$/m.exec(groups)?.[1] ?? "/"; ; group = dirname(group)) {
-    for (const file of files) lowest = Math.min(lowest, Number(textOf(join(mount, group, file))) || Infinity);
+    for (const file of files) lowest = Math.min(lowest, Number(readSystemFile(join(mount, group, file))) || Infinity);
     if (group === "/") return lowest;
   }
 }
 
 /** Reads a file of /proc or /sys. Returns "" if the system has no such file. */
-export function textOf(path: string): string {
+export function readSystemFile(path: string): string {
   try {
     return readFileSync(path, "latin1");
   } catch {

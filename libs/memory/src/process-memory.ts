@@ -11,7 +11,7 @@ import { fatalBudget, memoryBudget, type MemoryBudget, AMPLE_BYTES } from "./mem
 import { MemoryCells, THREADS } from "./memory-cells";
 import { quietTimeOfProcess } from "./quiet-time";
 import { residentBytes } from "./resident-bytes";
-import { textOf } from "./memory-limit";
+import { readSystemFile } from "./memory-limit";
 import { PressureGauge, type MemoryPressure } from "./memory-pressure";
 import { keepHeap, shareBudget } from "./thread-heap";
 
@@ -167,7 +167,7 @@ export function keepMemoryLimit(configuredLimit: number | undefined, logger?: Lo
 
 /** Reads a size from `/proc/PID/status`, in bytes. Returns 0 on systems without /proc. */
 function statusBytes(pid: number | "self", field: "RssFile" | "VmRSS"): number {
-  const status = textOf(`/proc/${pid}/status`);
+  const status = readSystemFile(`/proc/${pid}/status`);
   const offset = status.indexOf(`${field}:`);
   return offset < 0 ? 0 : 1024 * Number.parseInt(status.slice(offset + field.length + 1), 10);
 }

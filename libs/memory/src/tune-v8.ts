@@ -2,7 +2,7 @@ import { setFlagsFromString } from "node:v8";
 import { backgroundClock } from "@quorate/base";
 import { adaptHeapGrowth } from "./heap-growth";
 import { AMPLE_BYTES } from "./memory-budget";
-import { memoryLimitOf } from "./memory-limit";
+import { resolveMemoryLimit } from "./memory-limit";
 import { quietTimeOfProcess } from "./quiet-time";
 
 /** How often a function is called before TurboFan optimizes it, in a process with little memory. V8's default is 3000. Optimized code saves a member about a fifth of its CPU time, but the compiler needs some tens of MiB while it works. */
@@ -26,7 +26,7 @@ export function tuneV8(memoryLimit: number | undefined): void {
     setGrowthPercent: (percent) => setFlagsFromString(`--heap-growing-percent=${percent}`),
   });
   setFlagsFromString("--external-memory-accounted-in-global-limit");
-  if (memoryLimitOf(memoryLimit).bytes < AMPLE_BYTES)
+  if (resolveMemoryLimit(memoryLimit).bytes < AMPLE_BYTES)
     setFlagsFromString(`--invocation-count-for-turbofan=${LOW_MEMORY_TURBOFAN_THRESHOLD}`);
   else stopMemoryReducer();
 }

@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { EventRecorder } from "../src/history/event-recorder";
 import type { Event, KeyValue, Revision } from "../src/model/types";
@@ -123,5 +123,5 @@ export class MvccFixture {
 
 /** Formats each key-value as "key=value". */
 export function shown(kvs: readonly KeyValue[]): string[] {
-  return kvs.map((kv) => `${textOf(kv.key)}=${textOf(kv.value)}`);
+  return kvs.map((kv) => `${decodeUtf8(kv.key)}=${decodeUtf8(kv.value)}`);
 }

@@ -1,4 +1,4 @@
-import { assertNever, binaryString, bytesOfBinaryString, compareBytes, EMPTY_BYTES } from "@quorate/base";
+import { assertNever, binaryString, binaryStringToBytes, compareBytes, EMPTY_BYTES } from "@quorate/base";
 import type { MvccError } from "../src/model/errors";
 import {
   NO_LEASE,
@@ -89,7 +89,7 @@ export class NaiveStore {
           ({ main, sub, key }) => main === change.main && key === change.key && sub < change.sub,
         );
         const kv = this.#stateAt(change.main, change.sub).get(change.key) ?? {
-          key: bytesOfBinaryString(change.key),
+          key: binaryStringToBytes(change.key),
           createRevision: 0 as Revision,
           modRevision: change.main as Revision,
           version: 0,
@@ -147,7 +147,7 @@ export class NaiveStore {
       else {
         const old = state.get(change.key);
         state.set(change.key, {
-          key: bytesOfBinaryString(change.key),
+          key: binaryStringToBytes(change.key),
           createRevision: old?.createRevision ?? (change.main as Revision),
           modRevision: change.main as Revision,
           version: (old?.version ?? 0) + 1,

@@ -1,15 +1,15 @@
-import { copyOf, EMPTY_BYTES, OWN_MEMORY, writeUint64 } from "@quorate/base";
+import { copyBytes, EMPTY_BYTES, OWN_MEMORY, writeUint64 } from "@quorate/base";
 import {
   encodeEnd,
   endRowKey,
   isEndRowKey,
   isSeparate,
-  separateLatestOf,
+  toSeparateLatestRow,
 } from "../src/migrations/separate-values";
 import type { Revision } from "../src/model/types";
 import type { ReadView, WriteBatch } from "../src/model/view";
-import { historyKey, historyRowOf, supersedingOf, valueOfHistory } from "../src/rows/history-row";
-import { modOfLatest, valueBytesOfLatest } from "../src/rows/latest-row";
+import { historyKey, toHistoryRow, readSupersedingRevision, valueOfHistory } from "../src/rows/history-row";
+import { modRevisionOfLatest, valueBytesOfLatest } from "../src/rows/latest-row";
 import type { ValueLayout } from "../src/rows/value-layout";
 
 const SUPERSEDING_FIELD = 24;
@@ -19,7 +19,7 @@ const SUPERSEDING_FIELD = 24;
  *
  * @param inlineBytesMax Longer values are large. In format 4, first versions may be twice as long.
  */
-export function layoutOf(format: number, inlineBytesMax: number): ValueLayout {
+export function layoutOfFormat(format: number, inlineBytesMax: number): ValueLayout {
   if (format === 4)
     return { inlineBytesMax: 2 * inlineBytesMax, updatedInlineBytesMax: inlineBytesMax, linksValues: true };
   const limit = format === 3 ? inlineBytesMax : Infinity;
@@ -35,16 +35,16 @@ export function separateLargeValues(view: ReadView, batch: WriteBatch, inlineByt
     batch.put(column, key, value);
   };
   for (const [key, row] of readAllRows(view, "history")) {
-    if (isEndRowKey(key) || supersedingOf(row) === 0 || valueOfHistory(row).length <= inlineBytesMax)
+    if (isEndRowKey(key) || readSupersedingRevision(row) === 0 || valueOfHistory(row).length <= inlineBytesMax)
       continue;
-    put("history", endRowKey(key), encodeEnd(supersedingOf(row), OWN_MEMORY));
+    put("history", endRowKey(key), encodeEnd(readSupersedingRevision(row), OWN_MEMORY));
     writeUint64(row, SUPERSEDING_FIELD, 0);
     put("history", key, row);
   }
   for (const [key, row] of readAllRows(view, "latest")) {
     if (isSeparate(row) || valueBytesOfLatest(row) <= inlineBytesMax) continue;
-    put("history", historyKey(key, modOfLatest(row)), historyRowOf(row, 0 as Revision, OWN_MEMORY));
-    put("latest", key, separateLatestOf(row));
+    put("history", historyKey(key, modRevisionOfLatest(row)), toHistoryRow(row, 0 as Revision, OWN_MEMORY));
+    put("latest", key, toSeparateLatestRow(row));
   }
   return growth;
 }
@@ -53,6 +53,6 @@ function readAllRows(view: ReadView, column: "latest" | "history"): [key: Uint8A
   const copies: [Uint8Array, Uint8Array][] = [];
   using rows = view.scan(column, EMPTY_BYTES, undefined);
   for (let row = rows.next(); row !== undefined; row = rows.next())
-    copies.push([copyOf(row.key), copyOf(row.value)]);
+    copies.push([copyBytes(row.key), copyBytes(row.value)]);
   return copies;
 }

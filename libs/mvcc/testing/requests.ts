@@ -55,7 +55,7 @@ export function deleteRequest(key: Bytes, end?: Bytes, prevKv = false): DeleteRa
   return { key: bytes(key), rangeEnd: end === undefined ? undefined : bytes(end), prevKv };
 }
 
-export function compareOf(
+export function compareRequest(
   key: Bytes,
   target: CompareTarget,
   result: Compare["result"] = "equal",

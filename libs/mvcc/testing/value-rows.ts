@@ -1,5 +1,5 @@
-import { modOfHistoryKey } from "../src/rows/history-row";
-import { versionInHistory, versionInLatest } from "../src/rows/stored-version";
+import { modRevisionOfHistoryKey } from "../src/rows/history-row";
+import { decodeHistoryVersion, decodeLatestVersion } from "../src/rows/stored-version";
 import { UnreadValue } from "../src/model/unread-value";
 import type { StoredVersion } from "../src/model/types";
 import { isEndRowKey } from "../src/migrations/separate-values";
@@ -12,10 +12,10 @@ export function referredEventRow(
   key: Uint8Array,
   row: Uint8Array,
 ): Uint8Array | undefined {
-  const { value } = column === "latest" ? versionInLatest(key, row) : (pastVersion(key, row) ?? {});
+  const { value } = column === "latest" ? decodeLatestVersion(key, row) : (pastVersion(key, row) ?? {});
   return value instanceof UnreadValue && value.column === "event" ? value.rowKey : undefined;
 }
 
 function pastVersion(key: Uint8Array, row: Uint8Array): StoredVersion | undefined {
-  return isEndRowKey(key) ? undefined : versionInHistory(key, modOfHistoryKey(key), row);
+  return isEndRowKey(key) ? undefined : decodeHistoryVersion(key, modRevisionOfHistoryKey(key), row);
 }

@@ -48,7 +48,7 @@ export type OptionsOf<D extends OptionDefinitions> = {
 };
 
 /** Picks from `options` the values that `definitions` defines. */
-export function valuesOf<D extends OptionDefinitions>(definitions: D, options: OptionsOf<D>): OptionsOf<D> {
+export function pickOptions<D extends OptionDefinitions>(definitions: D, options: OptionsOf<D>): OptionsOf<D> {
   return Object.fromEntries(Object.keys(definitions).map((name) => [name, options[name]])) as OptionsOf<D>;
 }
 
@@ -118,7 +118,7 @@ export function defineOptions<const D extends OptionDefinitions>(
 }
 
 /** Parses the options of this process, or exits. Help and version go to standard output, with exit code 0. Errors go to standard error, with their exit code. */
-export function optionsOfProcess<Options>(
+export function parseOptionsOrExit<Options>(
   parse: (argv: readonly string[], env: Environment) => Options,
 ): Options {
   try {

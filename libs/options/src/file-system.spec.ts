@@ -1,20 +1,20 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, namesIn } from "./file-system";
+import { fileSystemAdvice, inspectFileSystem, freeSpaceAdvice, listDataDirectory } from "./file-system";
 
 const MIB = 2 ** 20;
 
 describe("fileSystemOf", () => {
   it("examines the nearest directory that exists", () => {
-    const found = fileSystemOf(join(__dirname, "not", "there"));
+    const found = inspectFileSystem(join(__dirname, "not", "there"));
     expect(found.path).toBe(__dirname);
     expect(found.freeBytes).toBeGreaterThan(0);
-    expect(found.kind).toBe(fileSystemOf(__dirname).kind);
+    expect(found.kind).toBe(inspectFileSystem(__dirname).kind);
   });
 
   it("recognises tmpfs on Linux", () => {
-    if (process.platform === "linux") expect(fileSystemOf("/dev/shm").kind).toBe("tmpfs");
+    if (process.platform === "linux") expect(inspectFileSystem("/dev/shm").kind).toBe("tmpfs");
   });
 });
 
@@ -24,12 +24,12 @@ describe("namesIn", () => {
 
   it("leaves out the directory lost+found only", () => {
     mkdirSync(join(directory, "lost+found"));
-    expect(namesIn(directory)).toEqual([]);
+    expect(listDataDirectory(directory)).toEqual([]);
     writeFileSync(join(directory, "file"), "");
-    expect(namesIn(directory)).toEqual(["file"]);
+    expect(listDataDirectory(directory)).toEqual(["file"]);
     rmSync(join(directory, "lost+found"), { recursive: true });
     writeFileSync(join(directory, "lost+found"), "somebody's");
-    expect(namesIn(directory).toSorted()).toEqual(["file", "lost+found"]);
+    expect(listDataDirectory(directory).toSorted()).toEqual(["file", "lost+found"]);
   });
 });
 

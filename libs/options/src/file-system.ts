@@ -51,7 +51,7 @@ const ADVICE: Readonly<Record<string, Advice>> = {
  *
  * @param dataDir It may not exist yet.
  */
-export function fileSystemOf(dataDir: string): FileSystem {
+export function inspectFileSystem(dataDir: string): FileSystem {
   let path = dataDir;
   while (!existsSync(path) && dirname(path) !== path) path = dirname(path);
   const { type, bavail, bsize } = statfsSync(path);
@@ -68,7 +68,7 @@ const UNFINISHED_FIRST_FILES = [
 ];
 
 /** Lists the entries of a data directory, except `lost+found` and an unfinished first file. So a new volume counts as empty. */
-export function namesIn(directory: string): string[] {
+export function listDataDirectory(directory: string): string[] {
   return readdirSync(directory, { withFileTypes: true })
     .filter((entry) => !(entry.name === "lost+found" && entry.isDirectory()))
     .map(({ name }) => name)

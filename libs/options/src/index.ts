@@ -1,5 +1,5 @@
 export { brokerCountAdvice, voterCountAdvice, type Advice } from "./cluster-advice";
-export { clusterNameOf } from "./cluster-token";
+export { clusterNameFromToken } from "./cluster-token";
 export {
   ConfigurationError,
   InformationRequest,
@@ -10,8 +10,8 @@ export {
   defineOptions,
   flagName,
   givenFlags,
-  optionsOfProcess,
-  valuesOf,
+  parseOptionsOrExit,
+  pickOptions,
   type Environment,
   type OptionDefinition,
   type OptionsOf,
@@ -20,7 +20,7 @@ export {
 } from "./define-options";
 export { dnsSearchNames } from "./dns-search";
 export { parseDurationMs } from "./duration";
-export { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes, namesIn } from "./file-system";
+export { fileSystemAdvice, inspectFileSystem, freeSpaceAdvice, mebibytes, listDataDirectory } from "./file-system";
 export { failure, ok, warning, type Finding } from "./finding";
 export {
   isEncryptedUrl,
@@ -32,9 +32,9 @@ export {
   withPort,
   withZoneSign,
 } from "./listen-url";
-export { checkLogOutputs, LOG_OPTIONS, loggerOptionsOf, type LogSettings } from "./log-options";
+export { checkLogOutputs, LOG_OPTIONS, toLoggerOptions, type LogSettings } from "./log-options";
 export {
-  bytesOfSize,
+  parseByteSize,
   duration,
   integer,
   listOf,
@@ -58,7 +58,7 @@ export {
   checkClientCertificates,
   checkTlsSettings,
   TLS_SETTINGS,
-  tlsOptionsOf,
+  toTlsOptions,
   tlsWarnings,
   type AutoTlsSettings,
   type TlsSettings,

@@ -46,7 +46,7 @@ export interface LogSettings {
   readonly logFormat?: "json" | "console" | undefined;
 }
 
-export function loggerOptionsOf(
+export function toLoggerOptions(
   service: string,
   { name, logLevel, logOutputs, logFormat }: LogSettings,
 ): LoggerOptions {

@@ -23,7 +23,7 @@ function describeRange(min: number, max: number): string {
 const SIZE = /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i)?)?b?$/i;
 
 /** Parses a number of bytes, or a size with a unit: `384MiB`, `384Mi` and `0.5GiB` count by 1024, `400MB` and `400M` by 1000. Returns NaN for other text. */
-export function bytesOfSize(input: string): number {
+export function parseByteSize(input: string): number {
   const [, count, unit = " ", binary] = SIZE.exec(input) ?? [];
   const exponent = " kmgt".indexOf(unit.toLowerCase());
   return Math.floor(Number(count) * (binary ? 1024 : 1000) ** exponent);
@@ -32,7 +32,7 @@ export function bytesOfSize(input: string): number {
 /** The schema of a size in bytes, with an optional unit. See {@link parseByteSize}. */
 export function size(min: number): z.ZodType<number> {
   return fromText(
-    bytesOfSize,
+    parseByteSize,
     (value) => Number.isSafeInteger(value) && value >= min,
     `a size such as 512MiB or 2GiB, at least ${min / 2 ** 20}MiB`,
   );

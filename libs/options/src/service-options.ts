@@ -1,6 +1,6 @@
 import type * as z from "zod";
 import type { OptionDefinition, OptionsOf } from "./define-options";
-import { clusterNameOf } from "./cluster-token";
+import { clusterNameFromToken } from "./cluster-token";
 import { listenUrl } from "./listen-url";
 import { LOG_OPTIONS } from "./log-options";
 import { checkTlsSettings, PAGE_TLS_SETTINGS, type TlsSettings } from "./tls-settings";
@@ -35,7 +35,7 @@ export const SERVICE_OPTIONS = {
     description: "Name of the cluster; part of every NATS subject",
     default: "default",
     // `quorate member` has this option under etcd's name.
-    alias: { flag: "initial-cluster-token", schema: matching(/.*/s, "any text").transform(clusterNameOf) },
+    alias: { flag: "initial-cluster-token", schema: matching(/.*/s, "any text").transform(clusterNameFromToken) },
   },
   natsUrl: {
     schema: listOf(brokerAddress),

@@ -101,7 +101,7 @@ export type TlsSettings = Partial<TlsValues> &
   Pick<TlsValues, "clientCertAuth" | "tlsMinVersion" | "tlsMaxVersion">;
 type TlsValues = OptionsOf<typeof TLS_SETTINGS>;
 
-/** What else {@link tlsOptionsOf} needs for `--auto-tls`. */
+/** What else {@link toTlsOptions} needs for `--auto-tls`. */
 export interface AutoTlsSettings {
   /** The directory that stores the self-signed certificate across restarts. Without it, each start generates a new one. */
   readonly autoTlsDirectory?: string | undefined;
@@ -170,7 +170,7 @@ export function tlsWarnings(settings: TlsSettings): string[] {
  *
  * @throws {TlsFilesError} The certificate of `--auto-tls` can't be stored.
  */
-export function tlsOptionsOf(settings: TlsSettings & AutoTlsSettings): TlsOptions | undefined {
+export function toTlsOptions(settings: TlsSettings & AutoTlsSettings): TlsOptions | undefined {
   const { trustedCaFile, clientCertAuth, clientCrlFile, clientCertAllowedHostname, cipherSuites } = settings;
   const certificate = resolveCertificate(settings);
   if (certificate === undefined) return undefined;

@@ -5,7 +5,7 @@ export {
   pathDirectories,
   searchedDirectories,
 } from "./find-program";
-export { accepts, addressOf, freePort, PortReservations, isPortFree } from "./ports";
+export { accepts, parseHostAndPort, freePort, PortReservations, isPortFree } from "./ports";
 export { RestartPolicy } from "./restart-policy";
 export { SupervisedProcess, type Exit, type Launch, type ProcessStatus } from "./supervised-process";
 export { processActivity, type ProcessActivity } from "./process-activity";

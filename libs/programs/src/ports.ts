@@ -98,7 +98,7 @@ export function accepts(host: string, port: number, timeoutMs: number): Promise<
 }
 
 /** Returns host and port of a `nats://` or `http://` address. Default port: 4222. */
-export function addressOf(url: string): { readonly host: string; readonly port: number } {
+export function parseHostAndPort(url: string): { readonly host: string; readonly port: number } {
   const { hostname, port } = new URL(url);
   return { host: hostname.replace(/^\[|\]$/g, ""), port: port === "" ? 4222 : Number(port) };
 }

@@ -4,7 +4,7 @@
 // `ready` and `taken`, and halving such ranges finds them. An index of the jobs in progress would cost two more writes for each job, and
 // every worker in another language would have to keep it.
 import { concatBytes } from "@quorate/base";
-import { AFTER_DIGITS, bytesOf, type QueueLayout } from "./queue-layout";
+import { AFTER_DIGITS, encodeUtf8, type QueueLayout } from "./queue-layout";
 import type { KeyRange, ReadRanges, StoredKey } from "./queue-store";
 
 /** A range with at most this many jobs is read, and not halved again. */
@@ -25,7 +25,7 @@ export function abandonedJobs(
   layout: QueueLayout,
   read: ReadRanges,
 ): AsyncGenerator<readonly StoredKey[], void> {
-  const idOffset = bytesOf(layout.of("jobs")).length;
+  const idOffset = encodeUtf8(layout.of("jobs")).length;
 
   async function* search(start: Uint8Array, end?: Uint8Array): AsyncGenerator<readonly StoredKey[], void> {
     const ranges = PARTS.map((part): KeyRange => {
@@ -55,7 +55,7 @@ export function abandonedJobs(
   }
 
   const last = hasNested && (to === undefined || to > AFTER_DIGITS) ? AFTER_DIGITS : to;
-  return search(bytesOf(from), last === undefined ? undefined : bytesOf(last));
+  return search(encodeUtf8(from), last === undefined ? undefined : encodeUtf8(last));
 }
 
 /** Returns an id that is above `first`, and not above `last`. */

@@ -20,6 +20,6 @@ export function chosenPartOf(storedId: string): string | undefined {
 }
 
 /** Returns the id that the application knows, given the id in the job's keys. */
-export function shownIdOf(storedId: string): string {
+export function toPublicId(storedId: string): string {
   return chosenPartOf(storedId)?.replace(/%25|%2F/g, decodeURIComponent) ?? storedId;
 }

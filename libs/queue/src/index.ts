@@ -1,11 +1,11 @@
 export { abandonedJobs } from "./abandoned-jobs";
-export { escapedId, shownIdOf, withChosenId } from "./chosen-ids";
+export { escapedId, toPublicId, withChosenId } from "./chosen-ids";
 export type { StoredJobKeys } from "./find-job";
 export { JobChanges, type ChangeDependencies } from "./job-changes";
 export {
-  attemptsOf,
-  causeOf,
-  excusedOf,
+  countAttempts,
+  parseCause,
+  parseExcused,
   isCopied,
   JOB_PARTS,
   type Cause,
@@ -13,10 +13,10 @@ export {
   type JobKeys,
 } from "./job-keys";
 export { PAGE_JOBS_MAX, type PageRequest, type RecordPage } from "./job-pages";
-export { JOB_STATES, recordOf, type JobRecord, type JobState } from "./job-record";
+export { JOB_STATES, toJobRecord, type JobRecord, type JobState } from "./job-record";
 export { jsonQueueStore } from "./json-store";
-export { cursorOf, cursorProblem } from "./page-cursor";
-export { payloadBytesOf } from "./payload-size";
+export { encodeCursor, cursorProblem } from "./page-cursor";
+export { estimatePayloadBytes } from "./payload-size";
 export { PAUSE_LIMIT_TEXT, QueueJobs, type QueueSummary } from "./queue-jobs";
 export { PARTS, PAUSE_SUFFIX, QueueLayout, timeText, type Part } from "./queue-layout";
 export type { Found, JobTransaction, QueueStore, Read, StoredKey } from "./queue-store";

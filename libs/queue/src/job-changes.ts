@@ -1,6 +1,6 @@
-import { shownIdOf } from "./chosen-ids";
+import { toPublicId } from "./chosen-ids";
 import type { StoredJobKeys } from "./find-job";
-import { causeOf, excusedOf, isCopied, JOB_PARTS } from "./job-keys";
+import { parseCause, parseExcused, isCopied, JOB_PARTS } from "./job-keys";
 import { stateOf } from "./job-record";
 import { isWithoutValue } from "./migrations/old-keys";
 import { timeText, type QueueLayout } from "./queue-layout";
@@ -29,10 +29,10 @@ export class JobChanges {
     if (name === undefined) return true;
     const [nameKey, idKey] = await Promise.all([
       tx.get(name),
-      tx.get(layout.of("ids", shownIdOf(job.id))),
+      tx.get(layout.of("ids", toPublicId(job.id))),
     ]);
     if (nameKey !== undefined && nameKey.text !== job.id) return true;
-    const predecessorId = job.jobs && excusedOf(job.jobs, job.excused).after;
+    const predecessorId = job.jobs && parseExcused(job.jobs, job.excused).after;
     if (predecessorId !== undefined && (await tx.get(layout.of("jobs", predecessorId))) !== undefined) tx.put(name, predecessorId);
     else tx.delete(name);
     if (idKey !== undefined && (idKey.text === job.id || isWithoutValue(idKey)))
@@ -60,7 +60,7 @@ export class JobChanges {
     if (name !== undefined && !(await this.leadsToLiveJob(tx, await tx.get(name)))) tx.put(name, id);
     deleteAll(tx, [dead, causes, excused]);
     if (!isCopied(job)) tx.put(this.layout.of("jobs", id), dead.value);
-    const stored = causeOf(dead, causes)?.traceparent;
+    const stored = parseCause(dead, causes)?.traceparent;
     const traceparent = typeof stored === "string" ? stored : this.dependencies.traceparent?.();
     if ((ready ?? taken) === undefined) this.letWait(tx, id, 0, traceparent ?? "");
     return true;

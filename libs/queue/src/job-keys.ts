@@ -43,7 +43,7 @@ export function isCopied({ jobs, dead }: JobKeys): boolean {
 }
 
 /** Parses a job's key in `excused`. A key that is older than the job is a leftover, and is ignored. */
-export function excusedOf(job: StoredKey, excused: StoredKey | undefined): Excused {
+export function parseExcused(job: StoredKey, excused: StoredKey | undefined): Excused {
   const { takes, revisions, since, wasClosed, traceparent, after } =
     excused && excused.modRevision >= job.createRevision ? parseFields<Excused>(excused) : {};
   return {
@@ -57,12 +57,12 @@ export function excusedOf(job: StoredKey, excused: StoredKey | undefined): Excus
 }
 
 /** Returns the number of takes that count as attempts, given the job's keys in `jobs` and `excused`. */
-export function attemptsOf(job: StoredKey, excused: StoredKey | undefined): number {
-  return Math.max(0, job.version - 1 - excusedOf(job, excused).takes);
+export function countAttempts(job: StoredKey, excused: StoredKey | undefined): number {
+  return Math.max(0, job.version - 1 - parseExcused(job, excused).takes);
 }
 
 /** Reads a job's key in `causes`. That key may be left from a former death of the job, so it must have the revision of `dead`. */
-export function causeOf(dead: StoredKey, cause: StoredKey | undefined): Cause | undefined {
+export function parseCause(dead: StoredKey, cause: StoredKey | undefined): Cause | undefined {
   const fields = cause?.modRevision === dead.modRevision ? parseFields<Cause>(cause) : {};
   return fields.reason === undefined ? undefined : (fields as Cause);
 }

@@ -1,10 +1,10 @@
 // Lists the jobs that are in one state. A page first finds the ids of its jobs, and then reads these jobs at the same revision.
 import { successorOf } from "@quorate/base";
 import { abandonedJobs } from "./abandoned-jobs";
-import { recordOf, type JobRecord, type JobState } from "./job-record";
-import { cursorOf, cursorProblem, positionOf } from "./page-cursor";
-import { payloadBytesOf } from "./payload-size";
-import { AFTER_DIGITS, bytesOf, type QueueLayout } from "./queue-layout";
+import { toJobRecord, type JobRecord, type JobState } from "./job-record";
+import { encodeCursor, cursorProblem, cursorPosition } from "./page-cursor";
+import { estimatePayloadBytes } from "./payload-size";
+import { AFTER_DIGITS, encodeUtf8, type QueueLayout } from "./queue-layout";
 import type { QueueStore, ReadRanges, StoredKey } from "./queue-store";
 
 export const PAGE_JOBS_MAX = 1000;
@@ -60,7 +60,7 @@ export async function readPage(
   const problem = cursorProblem(state, after);
   if (problem !== undefined) throw new RangeError(problem);
   const read = atOneRevision(store);
-  const from = after === undefined ? "" : `${positionOf(after)}\0`;
+  const from = after === undefined ? "" : `${cursorPosition(after)}\0`;
   const entries = await FINDERS[state](from, limit + 1, layout, read);
   const pageEntries = entries.slice(0, limit);
   const jobs: JobRecord[] = [];
@@ -76,7 +76,7 @@ export async function readPage(
     }
   }
   const last = entries[consumed - 1];
-  return { jobs, ...(consumed < entries.length && { next: cursorOf(state, last!.position ?? last!.id) }) };
+  return { jobs, ...(consumed < entries.length && { next: encodeCursor(state, last!.position ?? last!.id) }) };
 }
 
 function atOneRevision(store: QueueStore): ReadRanges {
@@ -91,7 +91,7 @@ function atOneRevision(store: QueueStore): ReadRanges {
 /** Returns the leading entries that fit into one read. Most ids encode the size of their payloads. */
 function firstBatch(entries: readonly Entry[]): readonly Entry[] {
   let bytes = 0;
-  const end = entries.findIndex(({ id }) => (bytes += payloadBytesOf(id) ?? 0) > PAGE_BYTES);
+  const end = entries.findIndex(({ id }) => (bytes += estimatePayloadBytes(id) ?? 0) > PAGE_BYTES);
   return entries.slice(0, Math.min(JOBS_PER_READ, end < 0 ? Infinity : end + 1));
 }
 
@@ -106,7 +106,7 @@ async function readJobs(
   const results = await read(entries.flatMap(({ id }) => parts.map((part) => layout.only(part, id))));
   return entries.map(({ id, taken, untilMs }, index) => {
     const [payload, metadata] = results.slice(2 * index, 2 * index + 2).map(({ keyValues }) => keyValues[0]);
-    return payload && recordOf(id, { [parts[0]]: payload, [parts[1]]: metadata, taken }, untilMs);
+    return payload && toJobRecord(id, { [parts[0]]: payload, [parts[1]]: metadata, taken }, untilMs);
   });
 }
 
@@ -173,7 +173,7 @@ async function findDead(...[from, count, layout, read]: Parameters<FindEntries>)
 /** Returns the first `count` entries by id, sorted bytewise as in the store. */
 function firstById(entries: readonly Entry[], count: number): Entry[] {
   return entries
-    .map((entry) => ({ entry, hex: bytesOf(entry.id).toHex() }))
+    .map((entry) => ({ entry, hex: encodeUtf8(entry.id).toHex() }))
     .sort((left, right) => (left.hex < right.hex ? -1 : 1))
     .slice(0, count)
     .map(({ entry }) => entry);

@@ -1,5 +1,5 @@
-import { shownIdOf } from "./chosen-ids";
-import { attemptsOf, causeOf, type JobKeys } from "./job-keys";
+import { toPublicId } from "./chosen-ids";
+import { countAttempts, parseCause, type JobKeys } from "./job-keys";
 import type { StoredKey } from "./queue-store";
 
 export const JOB_STATES = ["waiting", "delayed", "running", "dead"] as const;
@@ -47,16 +47,16 @@ export function stateOf({ jobs, taken }: Partial<JobKeys>): JobState {
  * @param keys Has `jobs` or `dead`.
  * @param untilMs When a delayed job is due.
  */
-export function recordOf(uniqueId: string, keys: Partial<JobKeys>, untilMs?: number): JobRecord {
+export function toJobRecord(uniqueId: string, keys: Partial<JobKeys>, untilMs?: number): JobRecord {
   const { jobs, dead, causes, excused } = keys;
   const state = untilMs === undefined ? stateOf(keys) : "delayed";
   const payload = jobs ?? dead!;
-  const job = { id: shownIdOf(uniqueId), uniqueId, state, value: payload.value, payload, keys };
+  const job = { id: toPublicId(uniqueId), uniqueId, state, value: payload.value, payload, keys };
   if (jobs !== undefined) {
     const due = untilMs !== undefined && { dueTime: new Date(Math.min(untilMs, TIME_MS_MAX)) };
-    return { ...job, attempts: attemptsOf(jobs, excused), ...due };
+    return { ...job, attempts: countAttempts(jobs, excused), ...due };
   }
-  const cause = causeOf(dead!, causes);
+  const cause = parseCause(dead!, causes);
   if (cause === undefined) return job;
   // A worker in another language may have written other fields.
   const time = new Date(cause.time);

@@ -1,5 +1,5 @@
 // A store on etcd's HTTP/JSON API, for browsers. There bytes are base64, 64-bit numbers are strings, and zeros are left out.
-import { bytesOf } from "./queue-layout";
+import { encodeUtf8 } from "./queue-layout";
 import type { Found, JobTransaction, QueueStore, Read, StoredKey } from "./queue-store";
 
 /** Sends a request to `/v3/kv/txn`, and returns the parsed response. */
@@ -73,7 +73,7 @@ class JsonTransaction implements JobTransaction {
   }
 
   put(key: string, value: string | Uint8Array): void {
-    this.#writes.set(key, typeof value === "string" ? bytesOf(value) : value);
+    this.#writes.set(key, typeof value === "string" ? encodeUtf8(value) : value);
   }
 
   delete(key: string): void {
@@ -89,7 +89,7 @@ class JsonTransaction implements JobTransaction {
   }
 
   async #read(key: string): Promise<StoredKey | undefined> {
-    const reads = [{ start: bytesOf(key) }];
+    const reads = [{ start: encodeUtf8(key) }];
     const result = this.#revision?.then((revision) => this.store.read(reads, revision)) ?? this.store.read(reads);
     if (this.#revision === undefined) {
       this.#revision = result.then(({ revision }) => revision);
@@ -143,5 +143,5 @@ function storedKeyFromJson(json: KeyJson): StoredKey {
 }
 
 function toBase64(text: string): string {
-  return bytesOf(text).toBase64();
+  return encodeUtf8(text).toBase64();
 }

@@ -3,16 +3,16 @@
 import type { JobState } from "./job-record";
 
 /** Returns the cursor of the page behind a position. */
-export function cursorOf(state: JobState, position: string): string {
+export function encodeCursor(state: JobState, position: string): string {
   return `${state}:${position.length}:${position}`;
 }
 
-export function positionOf(cursor: string): string {
+export function cursorPosition(cursor: string): string {
   return cursor.split(":").slice(2).join(":");
 }
 
 /** Returns the error message for an invalid cursor, or `undefined` if the cursor is valid. */
 export function cursorProblem(state: JobState, cursor: string | undefined): string | undefined {
-  if (cursor === undefined || cursor === cursorOf(state, positionOf(cursor))) return undefined;
+  if (cursor === undefined || cursor === encodeCursor(state, cursorPosition(cursor))) return undefined;
   return `${JSON.stringify(cursor)} is not a position in the list of ${state} jobs. Give the one that the page before has returned`;
 }

@@ -1,8 +1,8 @@
 import { JobFinder, type JobChoice, type StoredJobKeys } from "./find-job";
 import { JobChanges, type ChangeDependencies } from "./job-changes";
 import { readPage, type PageRequest, type RecordPage } from "./job-pages";
-import { recordOf, type JobRecord, type JobState } from "./job-record";
-import { bytesOf, type QueueLayout } from "./queue-layout";
+import { toJobRecord, type JobRecord, type JobState } from "./job-record";
+import { encodeUtf8, type QueueLayout } from "./queue-layout";
 import type { JobTransaction, QueueStore, StoredKey } from "./queue-store";
 
 /** The caveat that is shown to an operator for a paused queue. */
@@ -30,7 +30,7 @@ export class QueueJobs {
 
   async summary(): Promise<QueueSummary> {
     const { layout } = this;
-    const pause = { start: bytesOf(layout.pauseKey) };
+    const pause = { start: encodeUtf8(layout.pauseKey) };
     const ranges = [layout.all("jobs"), layout.all("taken"), layout.delays, layout.all("dead"), pause];
     const counts = ranges.map((range) => ({ ...range, countOnly: true }));
     const { found: results } = await this.store.read([...counts, layout.nested]);
@@ -48,17 +48,17 @@ export class QueueJobs {
   get(id: string): Promise<JobRecord | undefined> {
     return this.store.transact(async (tx) => {
       const job = await this.#finder.find(tx, id, "newest");
-      return job && recordOf(job.id, job, job.delayed && this.layout.delayOf(job.delayed).untilMs);
+      return job && toJobRecord(job.id, job, job.delayed && this.layout.delayOf(job.delayed).untilMs);
     });
   }
 
   /** Deletes a job that is waiting, delayed or dead. */
   cancel(id: string): Promise<boolean> {
-    return this.store.transact((tx) => this.cancelIn(tx, id));
+    return this.store.transact((tx) => this.cancelInTransaction(tx, id));
   }
 
   /** Like {@link cancel}, as a part of the caller's transaction. */
-  async cancelIn(tx: JobTransaction, id: string): Promise<boolean> {
+  async cancelInTransaction(tx: JobTransaction, id: string): Promise<boolean> {
     const job = await this.#finder.find(tx, id, "newest");
     return job !== undefined && this.#changes.cancel(tx, job);
   }

@@ -59,7 +59,7 @@ export class QueueLayout {
 
   /** Returns the range of one key. */
   only(part: Part, id: string): KeyRange {
-    return { start: bytesOf(this.of(part, id)) };
+    return { start: encodeUtf8(this.of(part, id)) };
   }
 
   all(part: Part): KeyRange {
@@ -69,7 +69,7 @@ export class QueueLayout {
   /** Returns the keys of a part from one id on. @param to The first id that is left out. Default: none. */
   between(part: Part, from: string, to?: string): KeyRange {
     const end = to === undefined ? `${this.name}/${part}0` : this.of(part, to);
-    return { start: bytesOf(this.of(part, from)), end: bytesOf(end) };
+    return { start: encodeUtf8(this.of(part, from)), end: encodeUtf8(end) };
   }
 
   /** The keys of `delayed`, without those of a queue that has this part in its name. */
@@ -126,6 +126,6 @@ export function timeText(ms: number): string {
   return `${Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER)}`.padStart(TIME_DIGITS, "0");
 }
 
-export function bytesOf(text: string): Uint8Array {
+export function encodeUtf8(text: string): Uint8Array {
   return encoder.encode(text);
 }

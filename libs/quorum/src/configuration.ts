@@ -37,7 +37,7 @@ export function roleIn<Id>({ learners }: Pick<Configuration<Id>, "learners">, me
 }
 
 /** Returns only the witness keys that are set, for copying them into another configuration. An empty key stands for none. */
-export function objectsOf({
+export function pickWitnessKeys({
   incomingObject,
   outgoingObject,
 }: Partial<Record<"incomingObject" | "outgoingObject", string | null | undefined>>): Pick<

@@ -1,7 +1,7 @@
 export {
   isVoter,
   membersOf,
-  objectsOf,
+  pickWitnessKeys,
   roleIn,
   votersOf,
   type Configuration,

@@ -1,10 +1,10 @@
-import { raftLogOf, sizedEntries } from "../testing/log-fixtures";
-import { at } from "../testing/lone-member";
+import { createRaftLog, sizedEntries } from "../testing/log-fixtures";
+import { logIndex } from "../testing/lone-member";
 import { Applier } from "./applier";
 
 /** Each hand-over has one entry, and two of them may be outstanding. */
 function applier(): Applier {
-  return new Applier({ applyBytesMax: 100 }, at(0), { log: raftLogOf(sizedEntries(9, 100), { commit: 9 }) });
+  return new Applier({ applyBytesMax: 100 }, logIndex(0), { log: createRaftLog(sizedEntries(9, 100), { commit: 9 }) });
 }
 
 /** Returns the first index of the next hand-over. */
@@ -28,7 +28,7 @@ describe("Applier", () => {
     one.proceed();
     expect([next(one), next(one), next(one)]).toEqual([1, 2, undefined]);
     one.proceed();
-    one.report(at(1));
+    one.report(logIndex(1));
     expect(next(one)).toBe(3);
   });
 
@@ -36,19 +36,19 @@ describe("Applier", () => {
     const one = busy();
     one.pause();
     one.suspend();
-    one.resume(at(1));
+    one.resume(logIndex(1));
     expect([next(one), next(one), next(one)]).toEqual([2, 3, undefined]);
     one.suspend();
-    one.resume(at(3));
-    one.report(at(3));
+    one.resume(logIndex(3));
+    one.report(logIndex(3));
     expect(next(one)).toBe(4);
   });
 
   it("stops if the state goes back, or beyond what was handed over", () => {
     const one = busy();
-    expect(() => one.report(at(3))).toThrow("only entries that were handed over");
-    one.report(at(2));
-    expect(() => one.report(at(1))).toThrow("never moves back");
-    expect(() => one.resume(at(1))).toThrow("does not take the state back");
+    expect(() => one.report(logIndex(3))).toThrow("only entries that were handed over");
+    one.report(logIndex(2));
+    expect(() => one.report(logIndex(1))).toThrow("never moves back");
+    expect(() => one.resume(logIndex(1))).toThrow("does not take the state back");
   });
 });

@@ -12,7 +12,7 @@ export * from "./message";
 export * from "./types";
 export { type ChainHash, crcChainHash } from "./chain-hash";
 export { RAFT_DEFAULTS, type RaftOptions } from "./options";
-export { isAtLeast } from "./log/entry-order";
+export { isAtLeastAsUpToDate } from "./log/entry-order";
 export { Raft } from "./raft";
 export type { RaftStart } from "./start";
 export type { PeerStatus, RaftStatus } from "./status";

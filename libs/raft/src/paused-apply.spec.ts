@@ -1,8 +1,8 @@
-import { append, logOf } from "../testing/log-fixtures";
-import { at, LoneMember, member, term } from "../testing/lone-member";
+import { append, createLog } from "../testing/log-fixtures";
+import { logIndex, LoneMember, member, term } from "../testing/lone-member";
 import { entrySize } from "./log/entry-size";
 
-const log = logOf([1, 1, 1, 1]);
+const log = createLog([1, 1, 1, 1]);
 
 function follower(applyBytesMax?: number): LoneMember {
   const lone = new LoneMember({ log, commit: 0, term: 1, ...(applyBytesMax && { applyBytesMax }) });
@@ -16,7 +16,7 @@ function commit(lone: LoneMember, index: number): void {
 }
 
 const paused = (readUpTo: number, changes = 0) =>
-  ({ kind: "apply-paused", readUpTo: at(readUpTo), changes }) as const;
+  ({ kind: "apply-paused", readUpTo: logIndex(readUpTo), changes }) as const;
 
 const handedOver = (lone: LoneMember): number[][] =>
   lone.did("apply").map(({ entries }) => entries.map(({ index }) => index));
@@ -25,14 +25,14 @@ describe("a member that can't apply an entry", () => {
   it("still gets later entries to read, and gets all of them again after it resumes", () => {
     const lone = follower();
     commit(lone, 2);
-    lone.step({ kind: "applied", index: at(1) }, paused(1));
+    lone.step({ kind: "applied", index: logIndex(1) }, paused(1));
     commit(lone, 3);
     commit(lone, 4);
     expect(handedOver(lone)).toEqual([[1, 2], [3], [4]]);
     lone.clear();
     lone.step({ kind: "apply-resumed" });
     expect(handedOver(lone)).toEqual([[2, 3, 4]]);
-    lone.step({ kind: "applied", index: at(4) });
+    lone.step({ kind: "applied", index: logIndex(4) });
     expect(lone.status.applied).toBe(4);
   });
 
@@ -51,15 +51,15 @@ describe("a member that can't apply an entry", () => {
   it("asks the leader for a snapshot although its log is complete, and installs it if it is newer", () => {
     const lone = follower();
     commit(lone, 3);
-    lone.step({ kind: "applied", index: at(2) }, paused(2), { kind: "snapshot-wanted" });
+    lone.step({ kind: "applied", index: logIndex(2) }, paused(2), { kind: "snapshot-wanted" });
     const needsSnapshot = (): boolean[] => {
       lone.clear();
-      lone.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: at(3) });
+      lone.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: logIndex(3) });
       return lone.sent("heartbeat-response").map(({ message }) => message.needsSnapshot);
     };
     const { configuration } = lone.status;
     const offer = (index: number, transfer: number): void => {
-      const snapshot = { term: term(1), index: at(index), chain: log[index - 1]!.chain, configuration };
+      const snapshot = { term: term(1), index: logIndex(index), chain: log[index - 1]!.chain, configuration };
       lone.receive(2, { kind: "install-snapshot", term: term(1), round: 1, transfer, snapshot });
     };
     expect(needsSnapshot()).toEqual([true]);
@@ -69,7 +69,7 @@ describe("a member that can't apply an entry", () => {
     expect(lone.did("fetch-snapshot")).toHaveLength(1);
     lone.step({ kind: "snapshot-staged", transfer: 2 });
     expect(lone.did("install-snapshot")).toHaveLength(1);
-    lone.step({ kind: "snapshot-installed", index: at(3) });
+    lone.step({ kind: "snapshot-installed", index: logIndex(3) });
     expect(lone.status).toMatchObject({ applied: 3, isStateIntact: true, last: { index: 4 } });
     expect(needsSnapshot()).toEqual([false]);
     lone.clear();
@@ -87,13 +87,13 @@ describe("a member that can't apply an entry", () => {
   it("drops the snapshot that it has asked for if it applies entries again", () => {
     const lone = follower();
     commit(lone, 3);
-    lone.step({ kind: "applied", index: at(1) }, paused(3), { kind: "snapshot-wanted" });
+    lone.step({ kind: "applied", index: logIndex(1) }, paused(3), { kind: "snapshot-wanted" });
     const { configuration } = lone.status;
-    const snapshot = { term: term(1), index: at(2), chain: log[1]!.chain, configuration };
+    const snapshot = { term: term(1), index: logIndex(2), chain: log[1]!.chain, configuration };
     lone.receive(2, { kind: "install-snapshot", term: term(1), round: 1, transfer: 1, snapshot });
     expect(lone.did("fetch-snapshot")).toHaveLength(1);
     lone.step({ kind: "apply-resumed" });
-    lone.step({ kind: "applied", index: at(3) }, { kind: "snapshot-staged", transfer: 1 });
+    lone.step({ kind: "applied", index: logIndex(3) }, { kind: "snapshot-staged", transfer: 1 });
     expect(lone.did("discard-snapshot")).toHaveLength(1);
     expect(lone.status).toMatchObject({ applied: 3, isStateIntact: true });
   });
@@ -133,7 +133,7 @@ describe("a member that is asked to take over before it has applied a change", (
       lone.step({ kind: "tick" });
       beat();
     }
-    lone.step({ kind: "applied", index: at(1), configuration: lone.status.configuration });
+    lone.step({ kind: "applied", index: logIndex(1), configuration: lone.status.configuration });
     expect(lone.status.role).toBe(role);
   });
 });

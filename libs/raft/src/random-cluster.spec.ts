@@ -25,7 +25,7 @@ describe.each([
       cluster.run(STEPS);
       for (const { rule, details: facts } of cluster.checker.breaches)
         breaches.push({ rule, report: `seed ${seed}: ${facts}` });
-      for (const name of occurrences) if (cluster.occurrences.of(name) > 0) runs.record(name);
+      for (const name of occurrences) if (cluster.occurrences.countOf(name) > 0) runs.record(name);
     }
   }, 300_000);
 
@@ -61,6 +61,6 @@ describe.each([
 
   // Without this, the tests above could pass because nothing relevant ever happened.
   it.each(occurrences)("reaches: %s", (occurrence) => {
-    expect(runs.of(occurrence)).toBeGreaterThanOrEqual(SEEDS / 100);
+    expect(runs.countOf(occurrence)).toBeGreaterThanOrEqual(SEEDS / 100);
   });
 });

@@ -1,4 +1,4 @@
-import { assertNever, hexId, parseHexId, textOf, utf8 } from "@quorate/base";
+import { assertNever, hexId, parseHexId, decodeUtf8, utf8 } from "@quorate/base";
 import { changeConfiguration, type ConfigurationChange } from "../src/configuration/change";
 import type { Configuration, Entry, MemberId } from "../src/types";
 
@@ -10,9 +10,9 @@ export function configurationData(change: ConfigurationChange, witnessKey?: stri
   return utf8(describeChange(change) + (witnessKey === undefined ? "" : ` @${witnessKey}`));
 }
 
-export function changeOf(data: Uint8Array): ConfigurationChange {
+export function parseChange(data: Uint8Array): ConfigurationChange {
   if (data.length === 0) return { kind: "leave-joint" };
-  const [kind, ...ids] = textOf(data).split(" @")[0]!.split(" ");
+  const [kind, ...ids] = decodeUtf8(data).split(" @")[0]!.split(" ");
   const [member, by] = ids.map((id) => parseHexId(id) as MemberId);
   if (kind === "switch") return { kind, voters: ids.map((id) => parseHexId(id) as MemberId) };
   if (kind === "replace") return { kind, member: member!, by: by! };
@@ -24,8 +24,8 @@ export function configurationAfter(configuration: Configuration, entries: readon
   let result = configuration;
   for (const { type, data } of entries) {
     if (type !== "configuration") continue;
-    const [, witnessKey] = textOf(data).split(" @");
-    const change = changeConfiguration(result, data.length === 0 ? leaveJointChange(result) : changeOf(data), witnessKey);
+    const [, witnessKey] = decodeUtf8(data).split(" @");
+    const change = changeConfiguration(result, data.length === 0 ? leaveJointChange(result) : parseChange(data), witnessKey);
     if (change.ok) result = change.configuration;
   }
   return result;

@@ -1,9 +1,9 @@
-import { assertNever, hexId, textOf } from "@quorate/base";
+import { assertNever, hexId, decodeUtf8 } from "@quorate/base";
 import type { RaftEffect } from "../src/effect";
 import type { CommittedHint, Message } from "../src/message";
 import type { RaftStatus } from "../src/status";
 import type { Configuration, Entry, EntryId, MemberId } from "../src/types";
-import { changeOf, describeChange } from "./configuration-data";
+import { parseChange, describeChange } from "./configuration-data";
 
 /** Short texts for transcripts, with everything that a reader needs to follow the scenario. */
 
@@ -19,7 +19,7 @@ export function describeEntries(entries: readonly Entry[]): string {
   const texts = entries.map((entry) => {
     if (entry.type === "empty") return describeId(entry);
     const text =
-      entry.type === "command" ? shorten(textOf(entry.data)) : `(${describeChange(changeOf(entry.data))})`;
+      entry.type === "command" ? shorten(decodeUtf8(entry.data)) : `(${describeChange(parseChange(entry.data))})`;
     return `${describeId(entry)}:${text}`;
   });
   if (texts.length > 6) texts.splice(2, texts.length - 4, "..");

@@ -8,7 +8,7 @@ import type { RaftStart } from "../src/start";
 import type { Entry, EntryId, LogIndex, Term } from "../src/types";
 
 /** Returns a log with entries of the given terms. Another `prefix` gives other data, so another history. */
-export function logOf(terms: readonly number[], prefix = "x"): Entry[] {
+export function createLog(terms: readonly number[], prefix = "x"): Entry[] {
   const entries: Entry[] = [];
   terms.forEach((term, position) => {
     const entry = {
@@ -46,7 +46,7 @@ export function append(
 }
 
 /** Returns a log with these entries, of which memory has only those after `cachedAfter`. */
-export function raftLogOf(entries: readonly Entry[], { commit = 0, cachedAfter = 0, ...overrides } = {}): RaftLog {
+export function createRaftLog(entries: readonly Entry[], { commit = 0, cachedAfter = 0, ...overrides } = {}): RaftLog {
   const hardState = { term: 9 as Term, vote: undefined, commit: commit as LogIndex };
   const start: RaftStart = {
     hardState,
@@ -64,7 +64,7 @@ export function raftLogOf(entries: readonly Entry[], { commit = 0, cachedAfter =
 
 /** Returns entries of one term that each count for `bytes`. */
 export function sizedEntries(count: number, bytes: number): Entry[] {
-  return logOf(Array.from({ length: count }, () => 1)).map((entry) => ({
+  return createLog(Array.from({ length: count }, () => 1)).map((entry) => ({
     ...entry,
     data: new Uint8Array(bytes - entrySize(entry) + entry.data.length),
   }));

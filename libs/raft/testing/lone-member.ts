@@ -8,7 +8,7 @@ import { Raft } from "../src/raft";
 import type { RaftStatus } from "../src/status";
 import type { Configuration, Entry, EntryId, LogIndex, MemberId, Term } from "../src/types";
 import { configurationAfter, configurationData } from "./configuration-data";
-import { idAt, logOf } from "./log-fixtures";
+import { idAt, createLog } from "./log-fixtures";
 import type { ConfigurationChange } from "../src/configuration/change";
 
 type OfKind<Kind extends Message["kind"]> = Extract<Message, { kind: Kind }>;
@@ -35,7 +35,7 @@ export interface LoneMemberOptions {
 
 export const member = (id: number): MemberId => parseHexId(id.toString(16)) as MemberId;
 export const term = (value: number): Term => value as Term;
-export const at = (index: number): LogIndex => index as LogIndex;
+export const logIndex = (index: number): LogIndex => index as LogIndex;
 
 /**
  * Member 1 alone: the test plays the other members. Its disk and state machine complete everything at once, unless
@@ -54,7 +54,7 @@ export class LoneMember {
 
   constructor(options: LoneMemberOptions = {}) {
     const voters = options.voters ?? 3;
-    const log = options.log ?? logOf(options.terms ?? []);
+    const log = options.log ?? createLog(options.terms ?? []);
     const incoming = Array.from({ length: voters }, (_, index) => member(index + 1));
     const learners = (options.learners ?? []).map(member);
     this.#configuration = {
@@ -75,7 +75,7 @@ export class LoneMember {
         hardState: {
           term: term(options.term ?? log.at(-1)?.term ?? 0),
           vote: options.vote === undefined ? undefined : member(options.vote),
-          commit: at(options.commit ?? 0),
+          commit: logIndex(options.commit ?? 0),
         },
         configuration: this.#configuration,
         compacted: idAt([], 0),
@@ -84,7 +84,7 @@ export class LoneMember {
           .filter((entry, index) => entry.term !== log[index - 1]?.term)
           .map(({ index }) => idAt(log, index)),
         tail: log,
-        applied: at(options.applied ?? 0),
+        applied: logIndex(options.applied ?? 0),
         repairUntil: options.repairUntil,
       },
       { prng: seededPrng(options.seed ?? 1), chainHash: crcChainHash },
@@ -159,7 +159,7 @@ export class LoneMember {
   }
 
   acknowledge(from: number, match: number, round = 0): void {
-    const outcome = { kind: "accepted", match: at(match) } as const;
+    const outcome = { kind: "accepted", match: logIndex(match) } as const;
     this.receive(from, { kind: "append-response", term: this.status.term, round, outcome });
   }
 

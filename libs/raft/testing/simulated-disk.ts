@@ -1,6 +1,6 @@
 import { invariant } from "@quorate/base";
 import type { RaftEffect } from "../src/effect";
-import { isAtLeast } from "../src/log/entry-order";
+import { isAtLeastAsUpToDate } from "../src/log/entry-order";
 import type { RaftStart } from "../src/start";
 import type { Configuration, Entry, EntryId, HardState, LogIndex, SnapshotHead, Term } from "../src/types";
 import { configurationAfter } from "./configuration-data";
@@ -139,7 +139,7 @@ export class SimulatedDisk {
       this.#entries.push(entry);
     }
     if (effect.hardState !== undefined) this.#hardState = effect.hardState;
-    if (this.#repairUntil === undefined || !isAtLeast(this.#last, this.#repairUntil)) return;
+    if (this.#repairUntil === undefined || !isAtLeastAsUpToDate(this.#last, this.#repairUntil)) return;
     this.#lost = [];
     this.#repairUntil = undefined;
   }
@@ -235,8 +235,8 @@ export class SimulatedDisk {
     for (const { term, index } of lost) {
       const last = this.#last;
       const next = { term: last.term + 1, index: 0 } as EntryId;
-      const until = isAtLeast(last, { term, index }) ? next : { term, index };
-      if (this.#repairUntil === undefined || isAtLeast(until, this.#repairUntil)) this.#repairUntil = until;
+      const until = isAtLeastAsUpToDate(last, { term, index }) ? next : { term, index };
+      if (this.#repairUntil === undefined || isAtLeastAsUpToDate(until, this.#repairUntil)) this.#repairUntil = until;
     }
   }
 

@@ -12,7 +12,7 @@ import { WitnessStore, type WitnessRequest } from "./witness-store";
 /** Longer than any wait of the core. */
 const TICKS_MAX = 1000;
 
-export function idOf(number: number): MemberId {
+export function toMemberId(number: number): MemberId {
   return BigInt(number) as MemberId;
 }
 
@@ -29,10 +29,10 @@ export class TimedCluster {
   headStartTicks: number | undefined;
   isCut: (from: number, to: number) => boolean = () => false;
   #now = 0;
-  readonly #scheduled: { readonly at: number; readonly to: number; readonly input: () => RaftInput }[] = [];
+  readonly #scheduled: { readonly dueAt: number; readonly to: number; readonly input: () => RaftInput }[] = [];
 
   constructor(voters: number, seed = 1) {
-    const ids = Array.from({ length: voters + 1 }, (_, index) => idOf(index + 1));
+    const ids = Array.from({ length: voters + 1 }, (_, index) => toMemberId(index + 1));
     const configuration = {
       incoming: ids.slice(0, -1),
       outgoing: [],
@@ -116,21 +116,21 @@ export class TimedCluster {
     for (const { to, message } of effect.envelopes) {
       const input = { kind: "receive", from: id, incarnation: disk.incarnation, message } as const;
       if (!this.isCut(from, Number(to)))
-        this.#scheduled.push({ at: this.#now, to: Number(to), input: () => input });
+        this.#scheduled.push({ dueAt: this.#now, to: Number(to), input: () => input });
     }
   }
 
   #requestWitness(to: number, request: WitnessRequest): void {
     this.requests.push(request);
     const failure = { kind: "witness-answered", object: request.object, state: { kind: "unknown" } } as const;
-    if (this.storeTicks === Infinity) this.#scheduled.push({ at: this.#now, to, input: () => failure });
+    if (this.storeTicks === Infinity) this.#scheduled.push({ dueAt: this.#now, to, input: () => failure });
     else {
       const { headStartTicks } = this;
       const input = (): RaftInput => ({
         ...this.store.respond(request),
         ...(headStartTicks !== undefined && { headStartTicks }),
       });
-      this.#scheduled.push({ at: this.#now + this.storeTicks, to, input });
+      this.#scheduled.push({ dueAt: this.#now + this.storeTicks, to, input });
     }
   }
 
@@ -138,7 +138,7 @@ export class TimedCluster {
     for (;;) {
       for (const member of this.members)
         while ((!this.stalled.has(Number(member.id)) && member.completeWrite()) || member.completeApply());
-      const next = this.#scheduled.findIndex(({ at }) => at <= this.#now);
+      const next = this.#scheduled.findIndex(({ dueAt: at }) => at <= this.#now);
       if (next < 0) return;
       const due = this.#scheduled.splice(next, 1)[0]!;
       const input = due.input();

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import {
-  accessSidesOf,
+  findSurroundingBackups,
   BackupCorruptError,
   BackupUnreadableError,
   readEnd,
@@ -47,7 +47,7 @@ export async function chooseAccess(
   plan: RestorePlan,
   usersFrom: AccessSide | undefined,
 ): Promise<Access | undefined> {
-  const sides = accessSidesOf(plan, request);
+  const sides = findSurroundingBackups(plan, request);
   if (sides === undefined) return undefined;
   const read = (side: BackupChain): Promise<Access | undefined> =>
     readAccess(readEnd(repository, side)).catch((error: unknown) => {

@@ -1,8 +1,8 @@
 import { isDiskFull, messageOf, asError } from "@quorate/base";
 import { keepMemoryLimit, tuneV8 } from "@quorate/memory";
 import {
-  loggerOptionsOf,
-  optionsOfProcess,
+  toLoggerOptions,
+  parseOptionsOrExit,
   unknownVariables,
   variableWarnings,
   type LogSettings,
@@ -59,9 +59,9 @@ export function runStateless<Options extends StatelessOptions>(
   parse: Parser<Options>,
   start: (options: Options, environment: ProcessEnvironment) => Promise<RunningService>,
 ): void {
-  const options = optionsOfProcess(parse);
+  const options = parseOptionsOrExit(parse);
   const { name, cluster } = options;
-  const logger = startLog(loggerOptionsOf(service, options));
+  const logger = startLog(toLoggerOptions(service, options));
   for (const text of variableWarnings(unknownVariables(process.env, parse.variables))) logger.warn(text);
   keepMemoryLimit(options.memoryLimit, logger);
   tuneV8(options.memoryLimit);

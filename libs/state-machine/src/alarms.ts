@@ -4,7 +4,7 @@ import { couldBeQuorum } from "@quorate/quorum";
 import type { Membership } from "./membership/membership";
 import type { Alarm, AlarmError, AlarmRequest, AlarmsResponse, AlarmType, Command } from "./types";
 import type { StateBatch, StateView } from "./columns";
-import { rulesAt } from "./migrations/old-rules";
+import { rulesForVersion } from "./migrations/old-rules";
 
 /*
  * The rows of alarms in `meta`, one per active alarm, with an empty value:
@@ -70,7 +70,7 @@ export class Alarms {
   }
 
   /** Returns the error if an active alarm forbids the command. */
-  refusalOf(command: Command, membership: Membership): AlarmError | undefined {
+  checkCommand(command: Command, membership: Membership): AlarmError | undefined {
     if (this.#active.length === 0) return undefined;
     if (this.#isCorrupt(membership) && changesData(command)) return { code: "corrupt-cluster" };
     if (this.ofType("no-space").length > 0 && addsData(command)) return { code: "no-space" };
@@ -79,7 +79,7 @@ export class Alarms {
 
   #isCorrupt(membership: Membership): boolean {
     const corrupt = this.ofType("corrupt");
-    if (!rulesAt(membership.clusterVersion).toleratesCorruptMinority) return corrupt.length > 0;
+    if (!rulesForVersion(membership.clusterVersion).toleratesCorruptMinority) return corrupt.length > 0;
     return !hasHealthyMajority(corrupt, membership);
   }
 

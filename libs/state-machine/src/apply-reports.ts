@@ -45,7 +45,7 @@ export class ApplyReports {
   }
 
   /** Returns the attempt number of a member's last report in the log, or 0 if there is none. */
-  attemptOf(memberId: bigint): number {
+  lastAttempt(memberId: bigint): number {
     return this.#attempts.get(memberId) ?? 0;
   }
 
@@ -53,7 +53,7 @@ export class ApplyReports {
   take(report: ApplyReport): void {
     const { memberId, attempt, failing } = report;
     if (memberId === OPERATOR) return this.#decide();
-    if (!this.members.includes(memberId) || attempt <= this.attemptOf(memberId)) return;
+    if (!this.members.includes(memberId) || attempt <= this.lastAttempt(memberId)) return;
     this.#attempts.set(memberId, attempt);
     if (failing.length === 0) this.#reports.delete(memberId);
     else this.#reports.set(memberId, report);

@@ -76,7 +76,7 @@ export function withoutTokenKey(column: StateColumn, key: Uint8Array, value: Uin
  *
  * @returns The users and roles without the key of tokens, or `undefined` for another row of `meta`.
  */
-export function authInRow(key: Uint8Array, value: Uint8Array): AuthState | undefined {
+export function tryDecodeAuthRow(key: Uint8Array, value: Uint8Array): AuthState | undefined {
   return equalBytes(key, AUTH_ROW_KEY) ? { ...decodeAuthRow(value), tokenKey: "" } : undefined;
 }
 

@@ -1,7 +1,7 @@
 import type { RequestOp } from "@quorate/mvcc";
 import {
   bytes,
-  compareOf,
+  compareRequest,
   deleteRequest,
   lease,
   putRequest,
@@ -62,7 +62,7 @@ const REQUESTS: Record<Command["kind"], Record<string, Request>> = {
     "a compare of a prefix": ({ from, to, key }) => ({
       kind: "txn",
       request: txnRequest({
-        compare: [compareOf(from, { kind: "version", operand: 1 }, "equal", to)],
+        compare: [compareRequest(from, { kind: "version", operand: 1 }, "equal", to)],
         success: [put(key)],
       }),
     }),

@@ -1,5 +1,5 @@
 import * as fc from "fast-check";
-import { hexOf, successorOf } from "@quorate/base";
+import { bytesToHex, successorOf } from "@quorate/base";
 import type { KeyValue, RangeRequest, RangeResponse, Revision } from "@quorate/mvcc";
 import { deleteRequest, putRequest, rangeRequest, txnRequest } from "../../mvcc/testing/requests";
 import { NaiveState } from "../testing/naive-state";
@@ -184,7 +184,7 @@ class Run {
 }
 
 function shown({ key: name, value, createRevision, modRevision, version }: KeyValue): string {
-  return [hexOf(name), hexOf(value), createRevision, modRevision, version].join();
+  return [bytesToHex(name), bytesToHex(value), createRevision, modRevision, version].join();
 }
 
 /** Much faster than a deep comparison. */

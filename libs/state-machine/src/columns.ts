@@ -98,13 +98,13 @@ export type MetaRow = keyof typeof META_ROWS;
  *
  * @returns `undefined` if the table lacks the row.
  */
-export function metaRowOf(key: Uint8Array): MetaRow | undefined {
+export function metaRowKind(key: Uint8Array): MetaRow | undefined {
   const text = binaryString(key);
   return (Object.keys(META_ROWS) as MetaRow[]).find((row) => text.startsWith(row));
 }
 
-export function isRowOfMember(column: StateColumn, key: Uint8Array): boolean {
-  const row = column === "meta" ? metaRowOf(key) : undefined;
+export function isMemberLocalRow(column: StateColumn, key: Uint8Array): boolean {
+  const row = column === "meta" ? metaRowKind(key) : undefined;
   return row !== undefined && META_ROWS[row] === "member";
 }
 

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import {
-  compareOf,
+  compareRequest,
   deleteRequest,
   lease,
   putRequest,
@@ -89,10 +89,10 @@ describe("while authentication is on, a command", () => {
     ["a delete that returns old values", remove("k1", undefined, true), "b"],
     ["a delete of everything from a key on", remove("k1", "\0"), ""],
     ["an empty transaction that writes nothing", txn({}), "r w b"],
-    ["a compare", txn({ compare: [compareOf("k1", version)] }), "r b"],
+    ["a compare", txn({ compare: [compareRequest("k1", version)] }), "r b"],
     [
       "a compare of a range that is too long",
-      txn({ compare: [{ ...compareOf("k1", version), rangeEnd: utf8("z") }] }),
+      txn({ compare: [{ ...compareRequest("k1", version), rangeEnd: utf8("z") }] }),
       "",
     ],
     ["a put in a branch that doesn't run", txn({ failure: [put("other")] }), ""],
@@ -102,7 +102,7 @@ describe("while authentication is on, a command", () => {
     ["a nested put with a lease of others", nested(put("k1", { lease: lease(1n) })), ""],
     ["a nested range", nested(range("k1"), put("k2")), "b"],
     ["a nested delete that returns old values", nested(remove("k1", undefined, true)), "b"],
-    ["a nested compare", txn({ success: [txn({ compare: [compareOf("other", version)] })] }), ""],
+    ["a nested compare", txn({ success: [txn({ compare: [compareRequest("other", version)] })] }), ""],
     ["a new lease", { kind: "lease-grant", request: { id: lease(9n), ttlSeconds: 9 } }, "r w b"],
     [
       "the end of a lease whose keys the user may write",

@@ -14,7 +14,7 @@ export interface CallerAccess {
 }
 
 /** Checks that the caller may run the command while authentication is on, and returns the error if not. Every kind of command and every nested request has its rule here. The rules run in the same order as in etcd, so that a request with several faults gets etcd's error. */
-export function refusalOfCommand(context: CallerAccess, command: Command): AuthError | undefined {
+export function authorizeCommand(context: CallerAccess, command: Command): AuthError | undefined {
   const { access, caller } = context;
   switch (command.kind) {
     case "put":
@@ -24,17 +24,17 @@ export function refusalOfCommand(context: CallerAccess, command: Command): AuthE
     case "txn":
       return authorizeTxn(context, command.request);
     case "lease-grant":
-      return access.refusalOfUser(caller);
+      return access.checkUser(caller);
     case "lease-revoke":
-      return access.refusalOfUser(caller) ?? authorizeLeaseKeys(context, command.request.id, "write");
+      return access.checkUser(caller) ?? authorizeLeaseKeys(context, command.request.id, "write");
     case "auth":
-      return access.refusalOfRoot(caller);
+      return access.checkRoot(caller);
     case "quota":
-      return command.request.action === "count" ? undefined : access.refusalOfRoot(caller);
+      return command.request.action === "count" ? undefined : access.checkRoot(caller);
     case "compact":
     case "alarm":
       // Leaders also propose these commands, without a caller. Gateways set a caller for each request of a client.
-      return caller === undefined ? undefined : access.refusalOfRoot(caller);
+      return caller === undefined ? undefined : access.checkRoot(caller);
     case "lease-expire":
     case "lease-checkpoint":
     case "membership":
@@ -51,7 +51,7 @@ export function refusalOfCommand(context: CallerAccess, command: Command): AuthE
  *
  * @param leases Lists all leases.
  */
-export function refusalOfRead(
+export function authorizeRead(
   context: CallerAccess,
   command: ReadCommand,
   leases: () => readonly LeaseId[],
@@ -62,20 +62,20 @@ export function refusalOfRead(
     case "page":
     case "slice":
     case "unread":
-      return access.refusalOfRead(caller, command.request);
+      return access.checkRead(caller, command.request);
     case "txn":
       return authorizeTxn(context, command.request);
     case "lease-access":
-      return access.refusalOfUser(caller) ?? authorizeLeaseKeys(context, command.id, command.access);
+      return access.checkUser(caller) ?? authorizeLeaseKeys(context, command.id, command.access);
     case "leases":
       // Even the ids are protected: they would let the caller query or revoke the leases of others.
       return (
-        access.refusalOfUser(caller) ?? firstError(leases(), (id) => authorizeLeaseKeys(context, id, "read"))
+        access.checkUser(caller) ?? firstError(leases(), (id) => authorizeLeaseKeys(context, id, "read"))
       );
     case "alarms":
-      return access.refusalOfUser(caller);
+      return access.checkUser(caller);
     case "quotas":
-      return command.request.isLiveOnly ? undefined : access.refusalOfUser(caller);
+      return command.request.isLiveOnly ? undefined : access.checkUser(caller);
     case "auth":
       return undefined; // only gateways send this read
     default:
@@ -87,10 +87,10 @@ function authorizePut(context: CallerAccess, { key, lease, prevKv }: PutRequest)
   const { access, caller } = context;
   const range = { key, rangeEnd: undefined };
   return (
-    access.refusalOfWrite(caller, range) ??
+    access.checkWrite(caller, range) ??
     // Attaching a key to a lease needs write access to the lease's keys: the end of the lease would delete the key, and its keys show who else uses it.
     (lease === NO_LEASE ? undefined : authorizeLeaseKeys(context, lease, "write")) ??
-    (prevKv ? access.refusalOfRead(caller, range) : undefined)
+    (prevKv ? access.checkRead(caller, range) : undefined)
   );
 }
 
@@ -99,25 +99,25 @@ function authorizeDelete(
   request: DeleteRangeRequest,
 ): AuthError | undefined {
   return (
-    access.refusalOfWrite(caller, request) ??
-    (request.prevKv ? access.refusalOfRead(caller, request) : undefined)
+    access.checkWrite(caller, request) ??
+    (request.prevKv ? access.checkRead(caller, request) : undefined)
   );
 }
 
 /** Checks both branches of a transaction, because which one runs would reveal something about the compared keys. */
 function authorizeTxn(context: CallerAccess, { compare, success, failure }: TxnRequest): AuthError | undefined {
   return (
-    firstError(compare, (compared) => context.access.refusalOfRead(context.caller, compared)) ??
+    firstError(compare, (compared) => context.access.checkRead(context.caller, compared)) ??
     firstError([...success, ...failure], (operation) => authorizeOperation(context, operation)) ??
     // Even an empty transaction reveals the revision, so it needs a valid user.
-    context.access.refusalOfUser(context.caller)
+    context.access.checkUser(context.caller)
   );
 }
 
 function authorizeOperation(context: CallerAccess, operation: RequestOp): AuthError | undefined {
   switch (operation.kind) {
     case "range":
-      return context.access.refusalOfRead(context.caller, operation.request);
+      return context.access.checkRead(context.caller, operation.request);
     case "put":
       return authorizePut(context, operation.request);
     case "delete-range":
@@ -136,10 +136,10 @@ function authorizeLeaseKeys(
   lease: LeaseId,
   requiredAccess: "read" | "write",
 ): AuthError | undefined {
-  if (access.refusalOfRoot(caller) === undefined) return undefined;
+  if (access.checkRoot(caller) === undefined) return undefined;
   return firstError(keysOfLease(lease), (key) => {
     const range = { key, rangeEnd: undefined };
-    return requiredAccess === "read" ? access.refusalOfRead(caller, range) : access.refusalOfWrite(caller, range);
+    return requiredAccess === "read" ? access.checkRead(caller, range) : access.checkWrite(caller, range);
   });
 }
 

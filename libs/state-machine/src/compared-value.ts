@@ -1,6 +1,6 @@
 import { withoutTokenKey } from "./auth-row";
-import { isRowOfMember, metaRowOf, type StateColumn } from "./columns";
-import { encodeRecord, leaseInRow } from "./lease-rows";
+import { isMemberLocalRow, metaRowKind, type StateColumn } from "./columns";
+import { encodeRecord, tryDecodeLeaseRow } from "./lease-rows";
 import { compactRevisionBytes } from "./meta-rows";
 
 /**
@@ -13,10 +13,10 @@ export function comparedValue(
   key: Uint8Array,
   value: Uint8Array,
 ): Uint8Array | undefined {
-  if (isRowOfMember(column, key)) return undefined;
-  if (column === "meta" && metaRowOf(key) === "applied") return compactRevisionBytes(value);
+  if (isMemberLocalRow(column, key)) return undefined;
+  if (column === "meta" && metaRowKind(key) === "applied") return compactRevisionBytes(value);
   if (column === "lease") {
-    const lease = leaseInRow(key, value);
+    const lease = tryDecodeLeaseRow(key, value);
     return lease && encodeRecord({ ...lease, remainingSeconds: 0 });
   }
   return withoutTokenKey(column, key, value);

@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import type { SortOrder } from "@quorate/mvcc";
 import { deleteRequest, putRequest, rangeRequest } from "../../mvcc/testing/requests";
 import { StateFixture } from "../testing/state-fixture";
@@ -24,10 +24,10 @@ function deletedKeysInScans(
   const scan = jest.spyOn(state.view, "scan");
   const outcome = read();
   const found =
-    outcome.ok && outcome.kind === "range" ? outcome.response.kvs.map(({ key }) => textOf(key)) : [];
+    outcome.ok && outcome.kind === "range" ? outcome.response.kvs.map(({ key }) => decodeUtf8(key)) : [];
   expect(found).toEqual((sortOrder === "descend" ? keys.reverse() : keys).slice(0, 10));
   return scan.mock.calls.flatMap(([, from, to]) =>
-    gone.filter((key) => key >= textOf(from) && key < textOf(to!)),
+    gone.filter((key) => key >= decodeUtf8(from) && key < decodeUtf8(to!)),
   ).length;
 }
 
@@ -60,7 +60,7 @@ it("a write passes no more keys of an emptied range after ten times as many dele
     const scan = jest.spyOn(state.view, "scan");
     remove();
     return scan.mock.calls.flatMap(([, from, to]) =>
-      gone.filter((key) => key >= textOf(from) && key < textOf(to!)),
+      gone.filter((key) => key >= decodeUtf8(from) && key < decodeUtf8(to!)),
     ).length;
   };
   expect(passed(10_240)).toBe(passed(1024));

@@ -10,7 +10,7 @@ export {
   isExportedColumn,
   isStateColumn,
   META_ROWS,
-  metaRowOf,
+  metaRowKind,
   ROW_KEY_BYTES_MAX,
   SMALL_COLUMNS,
   SNAPSHOT_COLUMNS,
@@ -26,7 +26,7 @@ export { revisionAfterFailover } from "./failover-revision";
 export { JobOffers } from "./job-offers";
 export { RESTORED_REVISION_MAX } from "./last-revision";
 export { CHANGED_LEASES, grantsOrEndsLease } from "./lease-journal";
-export { ALL_RECORDS as ALL_LEASE_RECORDS, leaseInRow } from "./lease-rows";
+export { ALL_RECORDS as ALL_LEASE_RECORDS, tryDecodeLeaseRow } from "./lease-rows";
 export { loadPosition, STATE_FORMAT, UNFINISHED_FORMAT } from "./meta-rows";
 export { isUnfinished, undoLastStep } from "./undo-log";
 export { CLUSTER_VERSION_FIRST, CLUSTER_VERSION_MIN, isOldVersion } from "./migrations/old-rules";

@@ -1,5 +1,5 @@
 import type { AuthCommand, Caller } from "@quorate/auth";
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { NO_LEASE, type RangeRequest, type ReadView, type Revision } from "@quorate/mvcc";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { STATE_COLUMNS, type StateColumn } from "./columns";
@@ -90,8 +90,8 @@ class OffersBench {
     this.rows = rows - budget.rows;
     if (outcome?.ok !== true || outcome.kind !== "range") return undefined;
     const { kvs, more } = outcome.response;
-    this.values = kvs.map(({ value }) => textOf(value));
-    return kvs.map(({ key }) => textOf(key).slice(2)).join("") + (more ? "+" : "");
+    this.values = kvs.map(({ value }) => decodeUtf8(value));
+    return kvs.map(({ key }) => decodeUtf8(key).slice(2)).join("") + (more ? "+" : "");
   }
 }
 

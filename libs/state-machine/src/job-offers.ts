@@ -5,7 +5,7 @@
  *
  * Offers are only advisory, and not part of the replicated state. A claim is still the worker's own transaction, which compares the job's key. So a new leader, an evicted offer or a worker that doesn't query the leader can only make a claim fail. A command that claims "the oldest job" would save a round trip. But after a lost response, its worker wouldn't know which job it has got.
  */
-import { binaryString, bytesOfBinaryString, equalBytes, invariant, successorOf, utf8 } from "@quorate/base";
+import { binaryString, binaryStringToBytes, equalBytes, invariant, successorOf, utf8 } from "@quorate/base";
 import {
   isEmptyRange,
   isSingleKey,
@@ -53,7 +53,7 @@ interface Offer {
 interface Cursor {
   readonly key: string;
   /** When a search last began at the front. */
-  readonly frontAt: number;
+  readonly lastRescanAt: number;
 }
 
 interface SearchResult {
@@ -100,13 +100,13 @@ export class JobOffers {
     const search = (from: Uint8Array): SearchResult =>
       this.#search({ ...read, request: { ...request, key: from } }, jobRequest, store, budget);
     const cursor = jobRequest.fromFront ? undefined : this.#cursors.get(queue);
-    let lastRescanAt = cursor?.frontAt ?? -Infinity;
-    let result = now < lastRescanAt + FRONT_MS ? search(bytesOfBinaryString(cursor!.key)) : undefined;
+    let lastRescanAt = cursor?.lastRescanAt ?? -Infinity;
+    let result = now < lastRescanAt + FRONT_MS ? search(binaryStringToBytes(cursor!.key)) : undefined;
     if (result === undefined || (result.jobs.length < request.limit && !isSpent(budget))) {
       result = search(request.key);
       lastRescanAt = now;
     }
-    this.#cursors.set(queue, { key: binaryString(result.stoppedAt), frontAt: lastRescanAt }, now, result.stoppedAt.length);
+    this.#cursors.set(queue, { key: binaryString(result.stoppedAt), lastRescanAt }, now, result.stoppedAt.length);
     this.#beginRound(worker, result.jobs, now);
     return {
       ok: true,
@@ -166,7 +166,7 @@ export class JobOffers {
 }
 
 function isReady(key: string, read: RangeRead, store: OfferingStore): boolean {
-  const request = { ...read.request, key: bytesOfBinaryString(key), rangeEnd: undefined, countOnly: true };
+  const request = { ...read.request, key: binaryStringToBytes(key), rangeEnd: undefined, countOnly: true };
   const outcome = store.read({ ...read, request });
   return outcome.ok && outcome.kind === "range" && outcome.response.count > 0;
 }

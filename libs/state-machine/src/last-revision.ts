@@ -1,6 +1,6 @@
 import type { Revision } from "@quorate/mvcc";
 import type { Command, LastRevisionError } from "./types";
-import { rulesAt } from "./migrations/old-rules";
+import { rulesForVersion } from "./migrations/old-rules";
 
 /** JavaScript numbers are exact only up to this revision. */
 export const LAST_REVISION = Number.MAX_SAFE_INTEGER as Revision;
@@ -23,7 +23,7 @@ export function lastRevisionRefusal(
 ): LastRevisionError | undefined {
   const isRefused =
     state.revision >= LAST_REVISION &&
-    rulesAt(state.clusterVersion).stopsAtLastRevision &&
+    rulesForVersion(state.clusterVersion).stopsAtLastRevision &&
     TAKES_REVISION.has(kind);
   return isRefused ? { code: "no-revision-left" } : undefined;
 }

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { StateView } from "./columns";
-import { leaseInRow, recordKey } from "./lease-rows";
+import { tryDecodeLeaseRow, recordKey } from "./lease-rows";
 import type { LeaseChange } from "./types";
 
 /** The name of a pseudo-column in continuous backups, which replaces the column `lease`. It has only the records of the leases that have changed. A lease that has ended has an empty value. */
@@ -51,6 +51,6 @@ export class LeaseJournal {
 /** True if these rows of {@link CHANGED_LEASES} include a grant or the end of a lease, and not only checkpoints, which an idle cluster writes too. */
 export function grantsOrEndsLease({ keys, values }: ChangedLeases, afterIndex: number): boolean {
   return values.some(
-    (value, index) => value.length === 0 || leaseInRow(keys[index]!, value)!.sequence > afterIndex,
+    (value, index) => value.length === 0 || tryDecodeLeaseRow(keys[index]!, value)!.sequence > afterIndex,
   );
 }

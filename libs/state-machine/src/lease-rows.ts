@@ -1,6 +1,6 @@
 import { afterPrefix, binaryString, invariant, readUint64, ScratchMemory, writeUint64 } from "@quorate/base";
 import { readLease, writeLease, type LeaseId, type LeaseRecord } from "@quorate/lease";
-import { keyOfName } from "@quorate/mvcc";
+import { keyFromBinaryString } from "@quorate/mvcc";
 
 /*
  * The rows of `lease`. Ids are 8 bytes, two's complement, big endian.
@@ -41,7 +41,7 @@ export function encodeRecord({ ttlSeconds, sequence, remainingSeconds }: LeaseRe
   return row;
 }
 
-export function recordOf(id: LeaseId, row: Uint8Array): LeaseRecord {
+export function decodeRecord(id: LeaseId, row: Uint8Array): LeaseRecord {
   invariant(row.length === RECORD_BYTES, "a lease record has a fixed size", { length: row.length });
   return {
     id,
@@ -56,8 +56,8 @@ export function recordOf(id: LeaseId, row: Uint8Array): LeaseRecord {
  *
  * @returns `undefined` if the row is an attached key.
  */
-export function leaseInRow(key: Uint8Array, row: Uint8Array): LeaseRecord | undefined {
-  return isRecordKey(key) ? recordOf(idOfRecordKey(key), row) : undefined;
+export function tryDecodeLeaseRow(key: Uint8Array, row: Uint8Array): LeaseRecord | undefined {
+  return isRecordKey(key) ? decodeRecord(idOfRecordKey(key), row) : undefined;
 }
 
 export function isRecordKey(key: Uint8Array): boolean {
@@ -69,7 +69,7 @@ export function idOfRecordKey(key: Uint8Array): LeaseId {
 }
 
 export function attachmentKey(id: LeaseId, userKey: Uint8Array): Uint8Array {
-  return new AttachmentKeys(id).of(binaryString(userKey));
+  return new AttachmentKeys(id).encode(binaryString(userKey));
 }
 
 /** Makes the row keys of attachments to one lease. Each is valid until the next one. */
@@ -86,13 +86,13 @@ export class AttachmentKeys {
    *
    * @param name The user key as a binary string.
    */
-  of(name: string): Uint8Array {
-    return keyOfName(name, this.#memory, this.#prefix);
+  encode(name: string): Uint8Array {
+    return keyFromBinaryString(name, this.#memory, this.#prefix);
   }
 }
 
 /** The range of the attached keys of one lease. */
-export function attachmentsOf(id: LeaseId): { readonly from: Uint8Array; readonly to: Uint8Array } {
+export function attachmentRange(id: LeaseId): { readonly from: Uint8Array; readonly to: Uint8Array } {
   const from = rowKey(ATTACHMENT_TAG, id, 0);
   const to = afterPrefix(from);
   invariant(to !== undefined, "the tag of a row has a next one", { tag: ATTACHMENT_TAG });

@@ -7,9 +7,9 @@ import {
   encodeRecord,
   LEASE_BYTES,
   recordKey,
-  recordOf,
+  decodeRecord,
 } from "./lease-rows";
-import { keysOfNames, storedLeasePages } from "./leases";
+import { keysFromBinaryStrings, storedLeasePages } from "./leases";
 import type { LeaseChange } from "./types";
 import type { StateBatch, StateView } from "./columns";
 
@@ -49,7 +49,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   find(id: LeaseId): LeaseRecord | undefined {
     if (this.#records.has(id)) return this.#records.get(id);
     const row = this.#view.get("lease", recordKey(id));
-    const record = row === undefined ? undefined : recordOf(id, row);
+    const record = row === undefined ? undefined : decodeRecord(id, row);
     this.#records.set(id, record);
     return record;
   }
@@ -58,8 +58,8 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   *keysOf(id: LeaseId): Generator<Uint8Array, void, void> {
     const attachmentChanges = this.#attachments.get(id);
     for (const page of this.#storedKeyPages(id))
-      yield* keysOfNames(page.filter((name) => attachmentChanges?.has(name) !== true));
-    yield* keysOfNames(withAttachmentChanges([], attachmentChanges));
+      yield* keysFromBinaryStrings(page.filter((name) => attachmentChanges?.has(name) !== true));
+    yield* keysFromBinaryStrings(withAttachmentChanges([], attachmentChanges));
   }
 
   #storedKeyPages(id: LeaseId): Iterable<readonly string[]> {
@@ -129,7 +129,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     // Deletes come first, because a new lease with the same id may have some of the keys again.
     for (const [id, keys] of this.#endedAttachments) {
       const rows = new AttachmentKeys(id);
-      for (const key of keys) batch.del("lease", rows.of(key));
+      for (const key of keys) batch.del("lease", rows.encode(key));
     }
     for (const id of this.#changed) {
       const record = this.#records.get(id);
@@ -139,7 +139,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     for (const [id, keys] of this.#attachments) {
       const rows = new AttachmentKeys(id);
       for (const [name, attached] of keys) {
-        const row = rows.of(name);
+        const row = rows.encode(name);
         if (attached) batch.put("lease", row, EMPTY_BYTES);
         else batch.del("lease", row);
       }

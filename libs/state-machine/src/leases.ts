@@ -1,7 +1,7 @@
 import { binaryString, ByteArena, OWN_MEMORY, pushAll } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
-import { keyOfName, readNamed, type NamedRows } from "@quorate/mvcc";
-import { ALL_RECORDS, attachmentsOf, idOfRecordKey, recordOf } from "./lease-rows";
+import { keyFromBinaryString, readNamed, type NamedRows } from "@quorate/mvcc";
+import { ALL_RECORDS, attachmentRange, idOfRecordKey, decodeRecord } from "./lease-rows";
 import type { StateView } from "./columns";
 
 /** Every lease in the store, without its keys. O(leases). */
@@ -9,7 +9,7 @@ export function storedLeases(view: StateView): LeaseRecord[] {
   const records: LeaseRecord[] = [];
   using rows = view.scan("lease", ALL_RECORDS.from, ALL_RECORDS.to);
   for (let row = rows.next(); row !== undefined; row = rows.next()) {
-    records.push(recordOf(idOfRecordKey(row.key), row.value));
+    records.push(decodeRecord(idOfRecordKey(row.key), row.value));
   }
   return records;
 }
@@ -22,7 +22,7 @@ const READ_KEYS_MAX = 1000;
 
 /** The keys attached to one lease, ascending. O(keys of the lease). */
 export function storedLeaseKeys(view: StateView, id: LeaseId): Uint8Array[] {
-  return keysOfNames([...storedLeasePages(view, id)].flat());
+  return keysFromBinaryStrings([...storedLeasePages(view, id)].flat());
 }
 
 /** Returns the keys of a lease, or `undefined` if they have more than `bytesMax`. */
@@ -34,7 +34,7 @@ export function fewLeaseKeys(view: StateView, id: LeaseId, bytesMax: number): Ui
     if (bytes > bytesMax) return undefined;
     pushAll(names, page);
   }
-  return keysOfNames(names);
+  return keysFromBinaryStrings(names);
 }
 
 /** The limits of one chunk of a scan, which takes about a millisecond. */
@@ -42,7 +42,7 @@ const CHUNK_LIMITS = { keys: 250, bytes: 128 * 1024 };
 
 /** Yields the keys of a lease in chunks, as they are at the time of this call. Must be closed. */
 export function scanLeaseKeys(view: StateView, id: LeaseId): Iterable<readonly Uint8Array[]> & Disposable {
-  const { from, to } = attachmentsOf(id);
+  const { from, to } = attachmentRange(id);
   const rows = view.scan("lease", from, to, { keysOnly: true });
   return {
     *[Symbol.iterator]() {
@@ -62,21 +62,21 @@ export function scanLeaseKeys(view: StateView, id: LeaseId): Iterable<readonly U
   };
 }
 
-export function keysOfNames(names: readonly string[]): Uint8Array[] {
+export function keysFromBinaryStrings(names: readonly string[]): Uint8Array[] {
   const memory = names.length > SMALL_LEASE_KEYS_MAX ? new ByteArena() : OWN_MEMORY;
-  return names.map((name) => keyOfName(name, memory));
+  return names.map((name) => keyFromBinaryString(name, memory));
 }
 
 /** Yields the keys of a lease as binary strings, in non-empty pages. No scan stays open between two pages. */
 export function* storedLeasePages(view: StateView, id: LeaseId): Generator<readonly string[], void, void> {
-  const { from: prefix, to } = attachmentsOf(id);
+  const { from: prefix, to } = attachmentRange(id);
   const scan = { to, sharedBytes: prefix.length, keysOnly: true, rowsMax: READ_KEYS_MAX };
   for (let page = firstPage(view, prefix, to); page.names.length > 0;) {
     yield page.names;
     if (page.isLast) return;
     page = readNamed(view, "lease", {
       ...scan,
-      from: keyOfName(`${page.names.at(-1)!}\0`, OWN_MEMORY, prefix),
+      from: keyFromBinaryString(`${page.names.at(-1)!}\0`, OWN_MEMORY, prefix),
     });
   }
 }

@@ -1,5 +1,5 @@
 import {
-  copyOf,
+  copyBytes,
   invariant,
   readUint32,
   readUint64,
@@ -120,7 +120,7 @@ export function loadCompaction(view: StateView): CompactionProgress {
     done: (readUint64(row, 0) - 1) as Revision,
     target: (readUint64(row, 8) - 1) as Revision,
     finishedEvents: readUint32(row, 16),
-    row: copyOf(row.subarray(COMPACTION_HEADER_BYTES)),
+    row: copyBytes(row.subarray(COMPACTION_HEADER_BYTES)),
   };
 }
 

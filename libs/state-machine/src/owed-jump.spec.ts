@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { StateFixture } from "../testing/state-fixture";
 import { owesJump, type MembershipChange } from "./membership/membership";
@@ -37,7 +37,7 @@ describe("a jump that a cluster owes", () => {
 
   it("gives the membership a format that 0.4.0 refuses, until it is made", () => {
     const state = forced();
-    const row = (): unknown => JSON.parse(textOf(state.store.get("meta", utf8("membership"))!));
+    const row = (): unknown => JSON.parse(decodeUtf8(state.store.get("meta", utf8("membership"))!));
     expect(row()).toMatchObject({ format: 3 });
     change(state, { kind: "jump", revision: 5000 });
     expect(row()).toMatchObject({ format: 2 });

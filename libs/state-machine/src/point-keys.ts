@@ -10,7 +10,7 @@ const KEYS_MAX = 1000;
  *
  * @returns The keys of the entries from position `from` (included) to `to` (excluded), which is at least one entry.
  */
-export function pointKeysOf(
+export function collectPointKeys(
   entries: readonly CommittedEntry[],
   from: number,
 ): { readonly keys: readonly Uint8Array[]; readonly to: number } {

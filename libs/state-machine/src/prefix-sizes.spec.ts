@@ -1,4 +1,4 @@
-import { binaryString, EMPTY_BYTES, textOf, utf8 } from "@quorate/base";
+import { binaryString, EMPTY_BYTES, decodeUtf8, utf8 } from "@quorate/base";
 import type { PartSize, PrefixSizes } from "@quorate/mvcc";
 import * as fc from "fast-check";
 import { deleteRequest, putRequest, rangeRequest } from "../../mvcc/testing/requests";
@@ -31,7 +31,7 @@ function countAll({ machine }: StateFixture): void {
 
 const numbered = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, at) => `${prefix}${`${at}`.padStart(5, "0")}`);
-const lineOf = ({ name, keys, bytes }: PartSize): string => `${textOf(name)} ${keys} ${bytes}`;
+const lineOf = ({ name, keys, bytes }: PartSize): string => `${decodeUtf8(name)} ${keys} ${bytes}`;
 
 describe("the sizes of a prefix", () => {
   it("are divided at the next slash, but not at a leading one", () => {

@@ -21,15 +21,15 @@ import type { Alarms } from "./alarms";
 import { RESPONSE_LIMITS } from "./answer-limits";
 import type { Auth } from "./auth-row";
 import { isClientWrite } from "./client-write";
-import { refusalOfCommand, type CallerAccess } from "./command-access";
+import { authorizeCommand, type CallerAccess } from "./command-access";
 import { LAST_REVISION, lastRevisionRefusal } from "./last-revision";
 import { checkpointLeases, expireLease, grantLease, revokeLease, type LeaseStore } from "./lease-commands";
 import type { MembershipSession } from "./membership-session";
 import { owesJump, type MembershipRequest } from "./membership/membership";
 import type { QuotaCommand } from "./quotas/quota";
-import { refusalOfPut, refusalOfTxn } from "./quotas/write-check";
+import { checkPutQuota, checkTxnQuota } from "./quotas/write-check";
 import type { Command, CommandCost, CommandOutcome, CommittedEntry, StateError } from "./types";
-import { revisionAfterOldFailover, rulesAt } from "./migrations/old-rules";
+import { revisionAfterOldFailover, rulesForVersion } from "./migrations/old-rules";
 
 /** The store on which a command runs, inside one revision of `session`. */
 export interface CommandStore extends LeaseStore {
@@ -76,8 +76,8 @@ function run(store: CommandStore, command: Command): CommandOutcome {
   const { membership } = store.membership;
   const state = { revision: store.session.revision, clusterVersion: membership.clusterVersion };
   const refusal =
-    store.alarms.refusalOf(command, membership) ??
-    (store.auth.state.isEnabled ? refusalOfCommand(toCallerAccess(store, command), command) : undefined) ??
+    store.alarms.checkCommand(command, membership) ??
+    (store.auth.state.isEnabled ? authorizeCommand(toCallerAccess(store, command), command) : undefined) ??
     lastRevisionRefusal(command, state);
   if (refusal !== undefined) return failed(refusal);
   store.session.begin();
@@ -139,7 +139,7 @@ function runQuota({ session, quotas, auth }: CommandStore, command: QuotaCommand
 function runPut({ session, leases, quotas, room: responseBudget }: CommandStore, request: PutRequest): CommandOutcome {
   const error =
     checkPut(session.view, request, leases) ??
-    (session.sizes && refusalOfPut(quotas.prefixes, session, request));
+    (session.sizes && checkPutQuota(quotas.prefixes, session, request));
   if (error !== undefined) return failed(error);
   const response =
     responseBudget !== undefined && request.prevKv
@@ -161,7 +161,7 @@ function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): Comma
 
 /** All members refuse a command whose response exceeds these limits. */
 function responseSizeLimits({ session, membership, storedBytes }: CommandStore): ResponseSizeLimits {
-  const { limitsResponses } = rulesAt(membership.membership.clusterVersion);
+  const { limitsResponses } = rulesForVersion(membership.membership.clusterVersion);
   return {
     view: session.view,
     revision: session.revision,
@@ -176,7 +176,7 @@ function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
   const path = choosePath(session.view, txn, session.revision);
   const error =
     checkTxn(session.view, txn, path, session, leases) ??
-    (session.sizes && refusalOfTxn(quotas.prefixes, session, txn, path));
+    (session.sizes && checkTxnQuota(quotas.prefixes, session, txn, path));
   if (error !== undefined) return failed(error);
   if (isTxnTooLarge(responseSizeLimits(store), txn, path)) return failed({ code: "answer-too-large" });
   session.beginTxn(txn, path);

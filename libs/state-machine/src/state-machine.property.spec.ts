@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import type { LeaseRecord } from "@quorate/lease";
-import { hexOf, readUint64 } from "@quorate/base";
+import { bytesToHex, readUint64 } from "@quorate/base";
 import { VersionRows, type Event, type Revision, type VersionRow } from "@quorate/mvcc";
 import { rangeRequest } from "../../mvcc/testing/requests";
 import {
@@ -331,7 +331,7 @@ function referredEventRows(real: StateFixture): string[] {
   return (["latest", "history"] as const).flatMap((column) =>
     real.rows(column).flatMap(([key, row]) => {
       const rowKey = referredEventRow(column, Buffer.from(key, "hex"), Buffer.from(row, "hex"));
-      return rowKey === undefined ? [] : [hexOf(rowKey)];
+      return rowKey === undefined ? [] : [bytesToHex(rowKey)];
     }),
   );
 }

@@ -1,7 +1,7 @@
 import type { RequestOp, Revision } from "@quorate/mvcc";
 import {
   bytes,
-  compareOf,
+  compareRequest,
   deleteRequest,
   lease,
   putRequest,
@@ -193,7 +193,7 @@ describe("StateMachine.read", () => {
     const state = new StateFixture();
     applied(state, put("a"));
     const request = txnRequest({
-      compare: [compareOf("a", { kind: "value", operand: bytes("v") })],
+      compare: [compareRequest("a", { kind: "value", operand: bytes("v") })],
       success: [{ kind: "range", request: rangeRequest("a") }],
     });
     expect(state.machine.read({ kind: "txn", request })).toMatchObject({

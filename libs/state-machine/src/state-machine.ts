@@ -44,7 +44,7 @@ import { Alarms } from "./alarms";
 import { AppliedBatch } from "./applied-batch";
 import { Auth } from "./auth-row";
 import { CLUSTER_VERSION_MAX } from "./cluster-version";
-import { refusalOfRead } from "./command-access";
+import { authorizeRead } from "./command-access";
 import { chainEffects, extendChecksum, type Checksum } from "./effect-hash";
 import { LeaseJournal } from "./lease-journal";
 import { encodeLeaseChanges, LeaseSession } from "./lease-session";
@@ -64,7 +64,7 @@ import {
   storeStoredBytes,
   UNFINISHED_FORMAT,
 } from "./meta-rows";
-import { pointKeysOf } from "./point-keys";
+import { collectPointKeys } from "./point-keys";
 import { quotaPage } from "./quotas/quota-page";
 import { Quotas } from "./quotas/quotas";
 import { runCommand, type CommandStore } from "./run-command";
@@ -292,7 +292,7 @@ export class StateMachine {
     for (let entryOffset = firstNew; entryOffset < entries.length; entryOffset += 1) {
       const entry = entries[entryOffset]!;
       if (entryOffset === prefetchedTo) {
-        const { keys, to } = pointKeysOf(entries, entryOffset);
+        const { keys, to } = collectPointKeys(entries, entryOffset);
         session.prefetch(keys);
         prefetchedTo = to;
       }
@@ -369,7 +369,7 @@ export class StateMachine {
       const keysOfLease = (id: LeaseId): Iterable<Uint8Array> => new LeaseSession(this.#view).keysOf(id);
       const leases = (): readonly LeaseId[] => this.leases().map(({ id }) => id);
       const context = { access: this.#auth.access, caller: command.caller, keysOfLease };
-      const refusal = refusalOfRead(context, command, leases);
+      const refusal = authorizeRead(context, command, leases);
       if (refusal !== undefined) return { ok: false, error: refusal };
     }
     switch (command.kind) {
@@ -413,7 +413,7 @@ export class StateMachine {
   mayReadAndWrite(caller: Caller | undefined, range: RangeRequest): boolean {
     const { state, access } = this.#auth;
     if (!state.isEnabled) return true;
-    return (access.refusalOfRead(caller, range) ?? access.refusalOfWrite(caller, range)) === undefined;
+    return (access.checkRead(caller, range) ?? access.checkWrite(caller, range)) === undefined;
   }
 
   /** Every lease at the current position, in no particular order. O(leases). */

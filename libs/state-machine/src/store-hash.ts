@@ -1,5 +1,5 @@
 import { crc32c, EMPTY_BYTES, utf8 } from "@quorate/base";
-import { workOf, type HashRun, type RowIterator } from "@quorate/mvcc";
+import { rowWork, type HashRun, type RowIterator } from "@quorate/mvcc";
 import { HASHED_COLUMNS, type StateView } from "./columns";
 
 /**
@@ -32,7 +32,7 @@ export class StoreHash implements HashRun {
         continue;
       }
       this.#hash = crc32c(row.value, crc32c(row.key, this.#hash));
-      workLeft -= workOf(row);
+      workLeft -= rowWork(row);
     }
     return undefined;
   }

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "@quorate/base";
-import { workOf } from "@quorate/mvcc";
+import { rowWork } from "@quorate/mvcc";
 import { DATA_COLUMNS, type StateView } from "./columns";
 
 /**
@@ -18,7 +18,7 @@ export function* countStoredBytesInSteps(
     using rows = view.scan(column, EMPTY_BYTES, undefined, { expect: Infinity });
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       bytes += row.key.length + row.value.length;
-      work += workOf(row);
+      work += rowWork(row);
       if (work < stepWork) continue;
       work = 0;
       yield;

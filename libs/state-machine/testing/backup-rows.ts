@@ -1,4 +1,4 @@
-import { copyOf, EMPTY_BYTES } from "@quorate/base";
+import { copyBytes, EMPTY_BYTES } from "@quorate/base";
 import { changesAfter, type Revision } from "@quorate/mvcc";
 import type { RestoredRows } from "../src/restoring/restoring-store";
 import {
@@ -39,8 +39,8 @@ function readRows(
   using rows = view.scan(column, EMPTY_BYTES, undefined);
   for (let row = rows.next(); row !== undefined; row = rows.next()) {
     if (!matches(row.key, row.value)) continue;
-    keys.push(copyOf(row.key));
-    values.push(copyOf(row.value));
+    keys.push(copyBytes(row.key));
+    values.push(copyBytes(row.value));
   }
   return { column, keys, values };
 }

@@ -1,4 +1,4 @@
-import { copyOf } from "@quorate/base";
+import { copyBytes } from "@quorate/base";
 import type { RowIterator, ScanOptions } from "@quorate/mvcc";
 import type { StateColumn, StateView } from "../src/columns";
 
@@ -22,7 +22,7 @@ export class BorrowedBytesView implements StateView {
   getMany(column: StateColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
     this.#poisonBorrowedRows();
     this.lookups += 1;
-    this.#borrowedRows = this.#view.getMany(column, keys).map((row) => row && copyOf(row));
+    this.#borrowedRows = this.#view.getMany(column, keys).map((row) => row && copyBytes(row));
     return this.#borrowedRows;
   }
 

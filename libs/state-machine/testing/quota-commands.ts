@@ -20,7 +20,7 @@ export function removeQuota(subject: Subject): Command {
   return { kind: "quota", request: { action: "remove", ...toQuotaSubject(subject) } };
 }
 
-export function quotaPageOf(
+export function readQuotaPage(
   machine: StateMachine,
   query: Partial<QuotaQuery> = {},
   requester: Pick<ReadCommand, "caller"> = {},
@@ -32,11 +32,11 @@ export function quotaPageOf(
 }
 
 /** Reads the quotas of all pages. */
-export function listedQuotas(...[machine, query, requester]: Parameters<typeof quotaPageOf>): Quota[] {
+export function listedQuotas(...[machine, query, requester]: Parameters<typeof readQuotaPage>): Quota[] {
   const quotas: Quota[] = [];
   let from = EMPTY_BYTES;
   do {
-    const page = quotaPageOf(machine, { ...query, from }, requester);
+    const page = readQuotaPage(machine, { ...query, from }, requester);
     quotas.push(...page.quotas);
     from = page.next;
   } while (from.length > 0);

@@ -4,7 +4,7 @@ import { StateMachine, type StateMachineOptions } from "../src/state-machine";
 import { DATA_COLUMNS, STATE_COLUMNS, type StateColumn } from "../src/columns";
 import type { ApplyOptions, ApplyResult, Command, CommittedEntry } from "../src/types";
 import { BorrowedBytesView } from "./borrowed-bytes-view";
-import { layoutOf, separateLargeValues } from "../../mvcc/testing/old-layouts";
+import { layoutOfFormat, separateLargeValues } from "../../mvcc/testing/old-layouts";
 import { storeStoredBytes } from "../src/meta-rows";
 
 /** A state machine on a store in memory. It writes each batch, as the owner must. */
@@ -59,7 +59,7 @@ export class StateFixture {
   compactStep(budget: number): boolean {
     const batch = this.store.batch();
     // A compaction must look for the separate values, which the layout for writing them doesn't expect.
-    if (this.#format === 2) this.restart({ layout: layoutOf(3, this.#inlineBytesMax) });
+    if (this.#format === 2) this.restart({ layout: layoutOfFormat(3, this.#inlineBytesMax) });
     const hasMoreSteps = this.machine.compactStep(batch, budget);
     batch.write({ sync: false });
     if (this.#format === 2) this.restart();
@@ -82,7 +82,7 @@ export class StateFixture {
   upgrade(format: number, inlineBytesMax: number): void {
     this.#format = Math.max(this.#format, format);
     this.#inlineBytesMax = inlineBytesMax;
-    this.#options = { ...this.#options, layout: layoutOf(this.#format, inlineBytesMax) };
+    this.#options = { ...this.#options, layout: layoutOfFormat(this.#format, inlineBytesMax) };
     this.restart();
   }
 

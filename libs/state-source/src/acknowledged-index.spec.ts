@@ -49,12 +49,12 @@ describe("the index that holds all acknowledged writes", () => {
     ["unknown to one of two voters with a witness", survey({ 1: WITNESS }, 2), undefined],
     ["known to a leader with the witness's claim", survey({ 1: { ...WITNESS, witness: "claimed" } }, 2), 10],
   ])("is %s", (_, statuses, index) => {
-    expect(new AcknowledgedIndex().of(statuses)).toBe(index);
+    expect(new AcknowledgedIndex().compute(statuses)).toBe(index);
   });
 
   it("follows what a busy leader has applied, until another term begins", () => {
     const index = new AcknowledgedIndex();
-    const at = (fields: Fields) => index.of(survey({ 1: fields, 2: {} }));
+    const at = (fields: Fields) => index.compute(survey({ 1: fields, 2: {} }));
     expect(at({ lastIndex: 12 })).toBe(12);
     expect(at({ lastIndex: 30, appliedIndex: 25 })).toBe(25);
     expect(at({ lastIndex: 31, appliedIndex: 25, term: 6 })).toBe(31);

@@ -18,9 +18,9 @@ export class AcknowledgedIndex {
    * @param statuses The members' statuses from one survey.
    * @returns `undefined` if other members may have accepted writes without these.
    */
-  of(statuses: readonly NodeStatus[]): number | undefined {
+  compute(statuses: readonly NodeStatus[]): number | undefined {
     const intact = statuses.filter(({ repairing }) => !repairing);
-    const voters = voterSetsIn(statuses);
+    const voters = newestVoterSets(statuses);
     if (voters.incoming.length === 0) return undefined;
     const hasResponded = (member: bigint): boolean => intact.some(({ memberId }) => memberId === member);
     const leader = intact.find(
@@ -39,7 +39,7 @@ export class AcknowledgedIndex {
 }
 
 /** Returns the voter sets according to the member with the highest applied index. */
-export function voterSetsIn(statuses: readonly NodeStatus[]): VoterSets<bigint> {
+export function newestVoterSets(statuses: readonly NodeStatus[]): VoterSets<bigint> {
   const { joint, members } = statuses.reduce((newest, other) =>
     newest.appliedIndex >= other.appliedIndex ? newest : other,
   );

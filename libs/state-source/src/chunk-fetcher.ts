@@ -4,7 +4,7 @@ import type { RequestResult, Transport } from "@quorate/transport";
 import {
   decodeChunkPart,
   decodeSnapshotChunk,
-  readingMsOf,
+  parseReadTimeMs,
   type ChunkPart,
   type PartRange,
   type SnapshotChunk,
@@ -147,7 +147,7 @@ export class ChunkFetcher {
     this.#hasResponded = true;
     this.#progressAt = this.dependencies.clock.now();
     this.#roundTripMs = tookMs;
-    this.#window.arrived(payload.length, Math.max(0, tookMs - readingMsOf(headers)));
+    this.#window.arrived(payload.length, Math.max(0, tookMs - parseReadTimeMs(headers)));
     const received = tryDecode(decodeChunkPart, payload);
     // A copy, because the transport reuses its buffer.
     if (received === undefined) this.#onCompleteChunk(part.chunk, Uint8Array.from(payload));

@@ -1,5 +1,5 @@
 export * from "./state-source";
-export { AcknowledgedIndex, voterSetsIn } from "./acknowledged-index";
+export { AcknowledgedIndex, newestVoterSets } from "./acknowledged-index";
 export { StateChunks, StateLostError, type StateChunk, type StateChunksOptions } from "./state-chunks";
 export { MetadataChanges, stateDigest, StatePosition } from "./state-facts";
 export { ChunkFetcher, type ChunkOutcome } from "./chunk-fetcher";

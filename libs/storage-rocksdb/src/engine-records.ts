@@ -1,5 +1,5 @@
 // Reads the first fields of the records in RocksDB's manifests (its db/version_edit.cc) and write-ahead logs (db/write_batch.cc).
-import { recordsOf } from "./wal-check";
+import { parseRecords } from "./wal-check";
 
 export interface Manifest {
   readonly databaseId: string | undefined;
@@ -78,9 +78,9 @@ export class ManifestReader implements Manifest {
  *
  * @returns `undefined` if the file is corrupt.
  */
-export function manifestOf(file: Buffer): Manifest | undefined {
+export function parseManifest(file: Buffer): Manifest | undefined {
   const manifest = new ManifestReader();
-  for (const edit of recordsOf(file) ?? []) manifest.apply(edit);
+  for (const edit of parseRecords(file) ?? []) manifest.apply(edit);
   return manifest.nextFile > 0 ? manifest : undefined;
 }
 
@@ -92,9 +92,9 @@ const SEQUENCE_BYTES = 8;
  *
  * @returns `undefined` if the file is corrupt.
  */
-export function sequencesOf(log: Buffer): { readonly first: number; readonly next: number } | undefined {
+export function readSequenceRange(log: Buffer): { readonly first: number; readonly next: number } | undefined {
   // An open that finds a corrupt log writes an empty batch, whose sequence number may go back.
-  const batches = recordsOf(log)?.filter((batch) => batch.readUInt32LE(SEQUENCE_BYTES) > 0);
+  const batches = parseRecords(log)?.filter((batch) => batch.readUInt32LE(SEQUENCE_BYTES) > 0);
   if (batches === undefined) return undefined;
   const first = batches[0];
   const last = batches.at(-1);

@@ -1,6 +1,6 @@
 import type * as binding from "@nxtedition/rocksdb/binding";
 import { engineFile } from "./engine-file";
-import { engineErrorOf } from "./native-errors";
+import { toEngineLoadError } from "./native-errors";
 
 let loaded: typeof binding | undefined;
 let callCounter: Int32Array = new Int32Array(1);
@@ -22,6 +22,6 @@ export function engine(): typeof binding {
     // eslint-disable-next-line @typescript-eslint/no-require-imports -- `import()` is asynchronous
     return (loaded ??= require(engineFile()) as typeof binding);
   } catch (cause) {
-    throw engineErrorOf(cause);
+    throw toEngineLoadError(cause);
   }
 }

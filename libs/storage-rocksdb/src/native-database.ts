@@ -11,11 +11,11 @@ import { makeDirectory } from "@quorate/files";
 import type { DatabaseReadLock } from "./database-share";
 import { engine } from "./engine";
 import { FileGuard } from "./file-guard";
-import { openErrorOf, readErrorOf, writeErrorOf } from "./native-errors";
+import { toOpenError, toReadError, toWriteError } from "./native-errors";
 import { NativeIterator } from "./native-iterator";
 import { repairOverlaidCopy } from "./overlaid-copy";
 import { lookedUp } from "./read-bytes";
-import { namedRowsOf, textEndOf } from "./text-keys";
+import { toNamedRows, textRangeEnd } from "./text-keys";
 
 export interface NativeDatabaseOptions {
   readonly directory: string;
@@ -154,7 +154,7 @@ export class NativeDatabase {
       return opened;
     } catch (error) {
       await opened?.close();
-      throw openErrorOf(directory, error);
+      throw toOpenError(directory, error);
     }
   }
 
@@ -176,7 +176,7 @@ export class NativeDatabase {
     try {
       values = engine().db_get_many_sync(this.#database, keys, options);
     } catch (error) {
-      throw readErrorOf(this.directory, error);
+      throw toReadError(this.directory, error);
     }
     for (const value of values) {
       invariant(value !== null, "a read without a limit answers every key");
@@ -218,7 +218,7 @@ export class NativeDatabase {
       this.#iterators.add(opened);
       return opened;
     } catch (error) {
-      throw readErrorOf(this.directory, error);
+      throw toReadError(this.directory, error);
     }
   }
 
@@ -226,7 +226,7 @@ export class NativeDatabase {
   readNamed(column: string, scan: NamedScan): NamedRows | undefined {
     const handle = this.#column(column).column;
     const { from, to, keysOnly, rowsMax } = scan;
-    const end = textEndOf(scan);
+    const end = textRangeEnd(scan);
     if (end !== undefined && compareBytes(from, end) >= 0) return undefined;
     let iterator: binding.IteratorHandle | undefined;
     try {
@@ -244,10 +244,10 @@ export class NativeDatabase {
       });
       const chunk = engine().iterator_nextv_sync<string | Uint8Array>(iterator, rowsMax);
       const isLast = chunk.finished && end === to;
-      const rows = chunk.rows.length > 0 || isLast ? namedRowsOf(chunk, scan) : undefined;
+      const rows = chunk.rows.length > 0 || isLast ? toNamedRows(chunk, scan) : undefined;
       return rows && { ...rows, isLast };
     } catch (error) {
-      throw readErrorOf(this.directory, error);
+      throw toReadError(this.directory, error);
     } finally {
       if (iterator !== undefined) engine().iterator_close(iterator);
     }
@@ -279,7 +279,7 @@ export class NativeDatabase {
       this.#guard!.around(() => engine().batch_write(this.#database, batch, { sync }));
     } catch (error) {
       this.#writeFailure = error;
-      throw writeErrorOf(this.directory, error);
+      throw toWriteError(this.directory, error);
     } finally {
       this.drop(batch);
     }
@@ -300,7 +300,7 @@ export class NativeDatabase {
       this.#guard!.around(() => engine().db_clear(this.#database, { column: handle, gte: from, lt: to }));
     } catch (error) {
       this.#writeFailure = error;
-      throw writeErrorOf(this.directory, error);
+      throw toWriteError(this.directory, error);
     }
   }
 
@@ -315,7 +315,7 @@ export class NativeDatabase {
       this.#guard?.check();
     } catch (error) {
       this.#writeFailure = error;
-      throw writeErrorOf(this.directory, error);
+      throw toWriteError(this.directory, error);
     }
   }
 
@@ -363,7 +363,7 @@ export class NativeDatabase {
         engine().db_close(this.#database, (error) => (error ? reject(error) : resolve()));
       });
     } catch (error) {
-      throw writeErrorOf(this.directory, error);
+      throw toWriteError(this.directory, error);
     } finally {
       openDatabases.delete(this);
       await this.#guard?.settled();
@@ -384,7 +384,7 @@ export class NativeDatabase {
 
   #assertWritable(): void {
     this.#assertOpen();
-    if (this.#writeFailure !== undefined) throw writeErrorOf(this.directory, this.#writeFailure);
+    if (this.#writeFailure !== undefined) throw toWriteError(this.directory, this.#writeFailure);
   }
 }
 

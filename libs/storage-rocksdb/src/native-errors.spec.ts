@@ -1,4 +1,4 @@
-import { engineErrorOf, openErrorOf, readErrorOf, writeErrorOf } from "./native-errors";
+import { toEngineLoadError, toOpenError, toReadError, toWriteError } from "./native-errors";
 
 const failed = (message: string, code?: string): unknown => ({ message, code });
 
@@ -7,14 +7,14 @@ describe("engineErrorOf", () => {
     ["/lib/libc.so.6: version `GLIBC_2.34' not found (required by x.node)", "too old, and lacks GLIBC_2.34."],
     ["/lib/libstdc++.so.6: version `GLIBCXX_3.4.30' not found", "too old, and lacks GLIBCXX_3.4.30."],
   ])("explains %j", (message, text) => {
-    expect(engineErrorOf(failed(message)).message).toContain(text);
+    expect(toEngineLoadError(failed(message)).message).toContain(text);
   });
 
   it("names the system's libraries only if the loader has failed", () => {
-    expect(engineErrorOf(failed("no libstdc++\n  at x", "ERR_DLOPEN_FAILED")).message).toContain(
+    expect(toEngineLoadError(failed("no libstdc++\n  at x", "ERR_DLOPEN_FAILED")).message).toContain(
       ": no libstdc++. On Linux",
     );
-    expect(engineErrorOf(failed("no make")).message).toBe("Cannot load the storage engine: no make");
+    expect(toEngineLoadError(failed("no make")).message).toBe("Cannot load the storage engine: no make");
   });
 });
 
@@ -56,7 +56,7 @@ describe("openErrorOf", () => {
     [failed("something else"), "storage-open", /in \/d: something else/],
     ["not an error at all", "storage-open", /not an error at all/],
   ])("maps %j to %s and says what to do", (cause, code, text) => {
-    const error = openErrorOf("/d", cause);
+    const error = toOpenError("/d", cause);
 
     expect(error).toMatchObject({ code, cause });
     expect(error.message).toMatch(text);
@@ -68,16 +68,16 @@ describe("readErrorOf and writeErrorOf", () => {
   it("contain the directory and the cause", () => {
     const cause = failed("IO error", "LEVEL_IO_ERROR");
 
-    expect(readErrorOf("/d", cause)).toMatchObject({ code: "storage-corruption", cause });
-    expect(writeErrorOf("/d", cause)).toMatchObject({ code: "storage-write", cause });
-    expect(writeErrorOf("/d", cause).message).toContain("/d");
+    expect(toReadError("/d", cause)).toMatchObject({ code: "storage-corruption", cause });
+    expect(toWriteError("/d", cause)).toMatchObject({ code: "storage-write", cause });
+    expect(toWriteError("/d", cause).message).toContain("/d");
   });
 
   it("say that the disk is full, where, and what to do", () => {
     const cause = failed("IO error: No space left on device: While appending to file", "LEVEL_IO_ERROR");
 
-    expect(writeErrorOf("/d", cause)).toMatchObject({ code: "storage-full", cause });
-    expect(writeErrorOf("/d", cause).message).toContain(
+    expect(toWriteError("/d", cause)).toMatchObject({ code: "storage-full", cause });
+    expect(toWriteError("/d", cause).message).toContain(
       "Cannot write to the database in /d: the disk is full. Free some space and start again.",
     );
   });

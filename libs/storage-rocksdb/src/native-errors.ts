@@ -12,7 +12,7 @@ import {
 const DISK_FULL = /no space left|ENOSPC|disk quota|EDQUOT/i;
 
 /** The error for a database that can't be opened, with advice. */
-export function openErrorOf(directory: string, cause: unknown): StorageError {
+export function toOpenError(directory: string, cause: unknown): StorageError {
   const text = errorMessageOf(cause);
   const prefix = `Cannot open the database in ${directory}`;
   switch (errorCodeOf(cause)) {
@@ -71,7 +71,7 @@ export function openErrorOf(directory: string, cause: unknown): StorageError {
 }
 
 /** The error for a binding that can't be loaded. The system's loader tells why only in its text. */
-export function engineErrorOf(cause: unknown): StorageError {
+export function toEngineLoadError(cause: unknown): StorageError {
   const text = errorMessageOf(cause).split("\n")[0]!;
   const missingVersion = /\b(?:GLIBC|GLIBCXX|CXXABI)_[\d.]+/.exec(text)?.[0];
   const why = missingVersion === undefined ? text : `a library of this system is too old, and lacks ${missingVersion}`;
@@ -82,12 +82,12 @@ export function engineErrorOf(cause: unknown): StorageError {
   return new StorageOpenError(`Cannot load the storage engine: ${why}${remedy}`, { cause });
 }
 
-export function readErrorOf(directory: string, cause: unknown): StorageError {
+export function toReadError(directory: string, cause: unknown): StorageError {
   // Read errors that aren't about a checksum usually come from the disk too, and will happen again.
   return toCorruptionError(directory, cause);
 }
 
-export function writeErrorOf(directory: string, cause: unknown): StorageError {
+export function toWriteError(directory: string, cause: unknown): StorageError {
   if (DISK_FULL.test(errorMessageOf(cause)))
     return toDiskFullError(`Cannot write to the database in ${directory}`, cause);
   return new StorageWriteError(

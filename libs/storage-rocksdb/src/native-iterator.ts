@@ -1,7 +1,7 @@
 import { compareBytes, EMPTY_BYTES, invariant } from "@quorate/base";
 import { type KeyValueIterator, StorageClosedError, type StorageError } from "@quorate/storage";
 import type * as binding from "@nxtedition/rocksdb/binding";
-import { readErrorOf } from "./native-errors";
+import { toReadError } from "./native-errors";
 import { engine } from "./engine";
 
 export interface NativeIteratorOptions {
@@ -100,7 +100,7 @@ export class NativeIterator implements KeyValueIterator {
       engine().iterator_seek(this.#iterator, target);
     } catch (error) {
       this.#finished = true;
-      throw readErrorOf(this.#owner.directory, error);
+      throw toReadError(this.#owner.directory, error);
     }
   }
 
@@ -119,7 +119,7 @@ export class NativeIterator implements KeyValueIterator {
   #loadChunk(): Promise<void> {
     return new Promise((resolve) =>
       engine().iterator_nextv(this.#iterator, CHUNK_ROWS_MAX, (error, chunk) => {
-        if (error) this.#failure = readErrorOf(this.#owner.directory, error);
+        if (error) this.#failure = toReadError(this.#owner.directory, error);
         else this.#setChunk(chunk);
         resolve();
       }),
@@ -146,7 +146,7 @@ export class NativeIterator implements KeyValueIterator {
     } catch (error) {
       this.#chunk = [];
       this.#finished = true;
-      throw readErrorOf(this.#owner.directory, error);
+      throw toReadError(this.#owner.directory, error);
     }
     if (!this.#options.seeksBack) this.#chunkRows = Math.min(this.#chunkRows * 2, CHUNK_ROWS_MAX);
     return this.#chunk.length > 0;

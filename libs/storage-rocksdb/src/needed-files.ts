@@ -3,7 +3,7 @@ import { closeSync, openSync, readdirSync, readFileSync, readSync } from "node:f
 import { join } from "node:path";
 import { hasErrorCode } from "@quorate/base";
 import { ManifestReader } from "./engine-records";
-import { BLOCK_BYTES, HEADER_BYTES, PART, recordAt } from "./wal-check";
+import { BLOCK_BYTES, HEADER_BYTES, PART, validRecordLength } from "./wal-check";
 
 // A manifest has the format of a write-ahead log. Its records hold edits, as `VersionEdit::EncodeTo` in RocksDB's source writes them.
 const FINAL_FRAGMENT_TYPES: readonly number[] = [PART.whole, PART.last];
@@ -66,7 +66,7 @@ export class NeededFiles {
   #readRecord(descriptor: number): boolean {
     const bytesLeftInBlock = BLOCK_BYTES - (this.#offset % BLOCK_BYTES);
     if (bytesLeftInBlock < HEADER_BYTES) this.#offset += bytesLeftInBlock;
-    const length = recordAt(this.#block, 0, readSync(descriptor, this.#block, 0, BLOCK_BYTES, this.#offset));
+    const length = validRecordLength(this.#block, 0, readSync(descriptor, this.#block, 0, BLOCK_BYTES, this.#offset));
     if (length === undefined) return false;
     this.#offset += length;
     this.#fragments.push(Buffer.from(this.#block.subarray(HEADER_BYTES, length)));

@@ -1,4 +1,4 @@
-import { hasErrorCode, textOf, utf8 } from "@quorate/base";
+import { hasErrorCode, decodeUtf8, utf8 } from "@quorate/base";
 import { StorageCorruptionError } from "@quorate/storage";
 import {
   copyFileSync,
@@ -83,7 +83,7 @@ describe("a database over which an earlier copy was copied", () => {
     await restart();
     const all = ["a", "b", "c", "d"].map(utf8);
     const values = database.getMany("rows", all);
-    return all.flatMap((key, at) => (values[at] === undefined ? [] : textOf(key))).join("");
+    return all.flatMap((key, at) => (values[at] === undefined ? [] : decodeUtf8(key))).join("");
   }
 
   const filesOf = (place: string, kind: RegExp): string[] =>

@@ -14,7 +14,7 @@ import { readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { hasErrorCode, maxOf } from "@quorate/base";
 import { replaceFile, syncDirectory } from "@quorate/files";
-import { manifestOf, sequencesOf } from "./engine-records";
+import { parseManifest, readSequenceRange } from "./engine-records";
 import { removeSpareOf, restorableWals } from "./wal-guard";
 
 /** Which of the two versions the database has after the repair. */
@@ -66,7 +66,7 @@ function useNewerManifest(
   const others = filesOfKind(names, MANIFEST).filter((name) => name !== current && fileNumberOf(name) < lastOpen);
   const newest = others.at(-1);
   if (newest === undefined) return undefined;
-  const manifests = [current, ...others].map((name) => manifestOf(readFileSync(join(directory, name))));
+  const manifests = [current, ...others].map((name) => parseManifest(readFileSync(join(directory, name))));
   const ids = manifests.map((manifest) => manifest?.databaseId);
   if (new Set(ids.filter((id) => id !== undefined)).size > 1) return FOREIGN_FILES;
   if (fileNumberOf(newest) < fileNumberOf(current)) return undefined;
@@ -87,14 +87,14 @@ function quarantineLogsAfterGap(
 ): "copy" | Refusal | undefined {
   // A deleted log leaves a gap too. Opening restores it, and then comes here again.
   if (restorableWals(directory).length > 0) return undefined;
-  const manifest = manifestOf(readFileSync(join(directory, current)));
+  const manifest = parseManifest(readFileSync(join(directory, current)));
   if (manifest === undefined) return undefined;
   // An obsolete log may have writes that an open has dropped. Their sequence numbers were then used again.
   const logs = filesOfKind(names, LOG).filter((name) => fileNumberOf(name) >= manifest.oldestLog);
   if (logs.every((name) => fileNumberOf(name) < manifest.nextFile)) return undefined;
   let expected = manifest.lastSequence + 1;
   for (const [position, name] of logs.entries()) {
-    const batches = sequencesOf(readFileSync(join(directory, name)));
+    const batches = readSequenceRange(readFileSync(join(directory, name)));
     if (batches === undefined) return undefined; // RocksDB itself stops at a corrupt record
     const isChecked = fileNumberOf(name) >= manifest.nextFile && batches.next > 0;
     if (isChecked && batches.first < expected) return FOREIGN_FILES;

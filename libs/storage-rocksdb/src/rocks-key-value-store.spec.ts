@@ -1,4 +1,4 @@
-import { afterPrefix, binaryString, textOf, utf8 } from "@quorate/base";
+import { afterPrefix, binaryString, decodeUtf8, utf8 } from "@quorate/base";
 import { type KeyValueIterator } from "@quorate/storage";
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -29,7 +29,7 @@ async function loadedKeys(rows: KeyValueIterator): Promise<string[]> {
     await new Promise<void>((resolve) => rows.load!(resolve) || resolve());
     const row = rows.next();
     if (row === undefined) return keys;
-    keys.push(textOf(row.key));
+    keys.push(decodeUtf8(row.key));
   }
 }
 

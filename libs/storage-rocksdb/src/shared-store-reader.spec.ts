@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -35,7 +35,7 @@ describe("SharedStoreReader", () => {
     const read = (): string | undefined =>
       reader.read((store) => {
         const rows = store.scan("one", utf8("a"), undefined); // left open: the reader closes it
-        return textOf(rows.next()!.value) + textOf(store.get("one", utf8("a"))!);
+        return decodeUtf8(rows.next()!.value) + decodeUtf8(store.get("one", utf8("a"))!);
       });
     expect(read()).toBeUndefined();
     const first = await open("first", share);

@@ -1,4 +1,4 @@
-import { compareBytes, concatBytes, textOf } from "@quorate/base";
+import { compareBytes, concatBytes, decodeUtf8 } from "@quorate/base";
 import type { NamedRows, NamedScan } from "@quorate/storage";
 import type * as binding from "@nxtedition/rocksdb/binding";
 
@@ -13,7 +13,7 @@ const NOT_ASCII = /[\u0080-\uffff]/;
  * The end of the rows that may be read as text. The shared bytes can end within a character, which would swallow the next byte unless
  * that is ASCII.
  */
-export function textEndOf({ from, to, sharedBytes }: NamedScan): Uint8Array | undefined {
+export function textRangeEnd({ from, to, sharedBytes }: NamedScan): Uint8Array | undefined {
   if (sharedBytes === 0) return to;
   const end = concatBytes([from.subarray(0, sharedBytes), AFTER_ASCII]);
   return to !== undefined && compareBytes(to, end) <= 0 ? to : end;
@@ -24,11 +24,11 @@ export function textEndOf({ from, to, sharedBytes }: NamedScan): Uint8Array | un
  *
  * @returns `undefined` if a key isn't ASCII after the shared bytes.
  */
-export function namedRowsOf(
+export function toNamedRows(
   { rows }: binding.IteratorChunk<string | Uint8Array>,
   { from, sharedBytes, keysOnly }: NamedScan,
 ): Omit<NamedRows, "isLast"> | undefined {
-  const sharedLength = textOf(from.subarray(0, sharedBytes)).length;
+  const sharedLength = decodeUtf8(from.subarray(0, sharedBytes)).length;
   const names: string[] = [];
   const values: Uint8Array[] = [];
   for (let position = 0; position < rows.length; position += 2) {

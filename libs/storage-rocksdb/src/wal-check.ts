@@ -37,7 +37,7 @@ export function checkWal(directory: string): readonly WalCorruption[] {
     .filter((name) => /^\d+\.log$/.test(name))
     .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
   const scans = files.map((file) => ({ file, ...scan(readFileSync(join(directory, file))) }));
-  return scans.flatMap(({ file, badAt: firstCorruptOffset, soundAfter: validRecordsAfter }, position) => {
+  return scans.flatMap(({ file, firstCorruptOffset, soundAfter: validRecordsAfter }, position) => {
     if (firstCorruptOffset === undefined) return [];
     const later = scans.slice(position + 1).reduce((sum, { sound: validRecords }) => sum + validRecords, 0);
     const following = validRecordsAfter + later;
@@ -53,7 +53,7 @@ export const PART = { whole: 1, first: 2, middle: 3, last: 4 } as const;
  *
  * @returns `undefined` if valid records follow a corrupt one.
  */
-export function recordsOf(bytes: Buffer): Buffer[] | undefined {
+export function parseRecords(bytes: Buffer): Buffer[] | undefined {
   const records: Buffer[] = [];
   let parts: Buffer[] = [];
   const { soundAfter: validRecordsAfter } = scan(bytes, (offset, length) => {
@@ -71,7 +71,7 @@ interface ScanResult {
   /** The number of valid records. */
   readonly sound: number;
   /** The start of the first corrupt record. */
-  readonly badAt: number | undefined;
+  readonly firstCorruptOffset: number | undefined;
   readonly soundAfter: number;
 }
 
@@ -83,7 +83,7 @@ function scan(bytes: Uint8Array, onRecord?: (offset: number, length: number) => 
     const end = endWithoutPadding(bytes, block, Math.min(block + BLOCK_BYTES, bytes.length));
     let offset = block;
     while (offset < end) {
-      const length = recordAt(bytes, offset, Math.min(block + BLOCK_BYTES, bytes.length));
+      const length = validRecordLength(bytes, offset, Math.min(block + BLOCK_BYTES, bytes.length));
       if (length !== undefined) {
         onRecord?.(offset, length);
         validRecords += 1;
@@ -95,11 +95,11 @@ function scan(bytes: Uint8Array, onRecord?: (offset: number, length: number) => 
       }
     }
   }
-  return { sound: validRecords, badAt: firstCorruptOffset, soundAfter: validRecordsAfter };
+  return { sound: validRecords, firstCorruptOffset, soundAfter: validRecordsAfter };
 }
 
 /** Returns the length of the valid record at `offset`, or `undefined` if there is none. */
-export function recordAt(bytes: Uint8Array, offset: number, end: number): number | undefined {
+export function validRecordLength(bytes: Uint8Array, offset: number, end: number): number | undefined {
   if (offset + HEADER_BYTES > end) return undefined;
   const type = bytes[offset + 6]!;
   if (type === 0 || type > TYPE_MAX) return undefined;

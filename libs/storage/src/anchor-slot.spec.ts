@@ -1,4 +1,4 @@
-import { copyOf, crc32c, writeUint32 } from "@quorate/base";
+import { copyBytes, crc32c, writeUint32 } from "@quorate/base";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { ANCHOR_SLOT_BYTES, decodeAnchorSlot, encodeAnchorSlot } from "./anchor-slot";
 import { MemoryAnchorDisk } from "../testing/memory-anchor";
@@ -50,7 +50,7 @@ describe("An anchor slot", () => {
     const disk = new MemoryAnchorDisk();
     disk.write(0, slot);
 
-    const before = copyOf(disk.read());
+    const before = copyBytes(disk.read());
 
     expect(() => SlottedAnchor.open(disk)).toThrow(expect.objectContaining({ code: "unsupported-version" }));
     expect(disk.read()).toEqual(before);

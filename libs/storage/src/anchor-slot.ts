@@ -1,4 +1,4 @@
-import { crc32c, readUint32, readUint64, textOf, utf8, writeUint32, writeUint64 } from "@quorate/base";
+import { crc32c, readUint32, readUint64, decodeUtf8, utf8, writeUint32, writeUint64 } from "@quorate/base";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AnchorRecord } from "./anchor";
 
@@ -56,7 +56,7 @@ export function encodeAnchorSlot(sequence: number, record: AnchorRecord): Uint8A
  */
 export function decodeAnchorSlot(slot: Uint8Array): AnchorSlot {
   if (slot.every((byte) => byte === 0)) return { kind: "empty" };
-  if (slot.length !== ANCHOR_SLOT_BYTES || textOf(slot.subarray(0, 8)) !== textOf(MAGIC))
+  if (slot.length !== ANCHOR_SLOT_BYTES || decodeUtf8(slot.subarray(0, 8)) !== decodeUtf8(MAGIC))
     return { kind: "damaged" };
   if (readUint32(slot, CHECKSUM_OFFSET) !== crc32c(slot.subarray(0, CHECKSUM_OFFSET))) return { kind: "damaged" };
   const format = readUint32(slot, 8);

@@ -33,7 +33,7 @@ export interface ColumnSpan {
 }
 
 /** Where the entries from `from` to `to` are, in ascending order. */
-export function spansOf(active: ActiveColumn, from: number, to: number): readonly ColumnSpan[] {
+export function columnSpans(active: ActiveColumn, from: number, to: number): readonly ColumnSpan[] {
   return [
     { column: otherColumn(active.column), from, to: Math.min(to, active.from - 1) },
     { column: active.column, from: Math.max(from, active.from), to },

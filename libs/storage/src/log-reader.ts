@@ -1,18 +1,18 @@
 import type { Entry, EntryId, LogIndex, Term } from "@quorate/raft";
-import { type ActiveColumn, ENTRY_COLUMNS, INITIAL_ACTIVE_COLUMN, spansOf } from "./entry-columns";
+import { type ActiveColumn, ENTRY_COLUMNS, INITIAL_ACTIVE_COLUMN, columnSpans } from "./entry-columns";
 import { StorageCorruptionError, StorageFormatError } from "./errors";
 import type { KeyValueStore } from "./key-value-store";
 import {
   LOG_FORMAT,
-  configurationOf,
+  decodeConfigurationRow,
   entryKey,
-  entryOf,
-  hardStateOf,
-  identityOf,
+  decodeEntryRow,
+  decodeHardStateRow,
+  decodeIdentityRow,
   META_KEYS,
-  numbersOf,
+  decodeNumbersRow,
   TERM_RUN_RANGE,
-  termRunOf,
+  decodeTermRunRow,
   decodeActiveColumnRow,
   type LogColumn,
 } from "./log-rows";
@@ -50,7 +50,7 @@ export class LogReader {
       if ([...ENTRY_COLUMNS, "meta" as const].every((column) => this.#isEmpty(column))) return {};
       throw this.#corruptionError("the identity row is missing, but other rows are there");
     }
-    const decoded = identityOf(META_KEYS.identity, row);
+    const decoded = decodeIdentityRow(META_KEYS.identity, row);
     if (decoded === undefined) throw this.#corruptionError("the identity row is corrupt");
     if (decoded.format > LOG_FORMAT) {
       throw new StorageFormatError(
@@ -64,18 +64,18 @@ export class LogReader {
   /** Reads all that a start needs. The incarnation in the result is the next one, and the caller must store it. */
   start(identity: LogIdentity): LogStart {
     this.activeColumn = this.#readMeta("turn", decodeActiveColumnRow);
-    const [incarnation = 0] = this.#readMeta("incarnation", (key, row) => numbersOf(key, row, 1));
+    const [incarnation = 0] = this.#readMeta("incarnation", (key, row) => decodeNumbersRow(key, row, 1));
     const [term = 0, index = 0, compactedChain = 0] = this.#readMeta("compacted", (key, row) =>
-      numbersOf(key, row, 3),
+      decodeNumbersRow(key, row, 3),
     );
     const compacted = { term: term as Term, index: index as LogIndex };
     const termRuns = this.#readTermRuns(compacted);
-    const hardState = this.#readMeta("hardState", hardStateOf);
+    const hardState = this.#readMeta("hardState", decodeHardStateRow);
     return {
       identity,
       incarnation: incarnation + 1,
       hardState,
-      configuration: this.#readMeta("configuration", configurationOf),
+      configuration: this.#readMeta("configuration", decodeConfigurationRow),
       compacted,
       compactedChain,
       termRuns,
@@ -88,7 +88,7 @@ export class LogReader {
   entries(from: LogIndex, to: LogIndex, bytesMax: number): Entry[] {
     const entries: Entry[] = [];
     let bytes = 0;
-    for (const span of spansOf(this.activeColumn, from, to)) {
+    for (const span of columnSpans(this.activeColumn, from, to)) {
       const first = entryKey(span.from);
       const end = entryKey(span.to + 1);
       using rows = this.#store.scan(span.column, first, end, { expect: span.to - span.from + 1 });
@@ -135,7 +135,7 @@ export class LogReader {
 
   /** All entries after `compacted`. Removed entries may still be in the columns. */
   *#entriesNewestFirst(compacted: EntryId): Generator<Entry> {
-    const spans = spansOf(this.activeColumn, compacted.index + 1, Number.MAX_SAFE_INTEGER - 1);
+    const spans = columnSpans(this.activeColumn, compacted.index + 1, Number.MAX_SAFE_INTEGER - 1);
     for (const { column, from, to } of spans.toReversed()) {
       using rows = this.#store.scan(column, entryKey(from), entryKey(to + 1), { reverse: true });
       for (let row = rows.next(); row !== undefined; row = rows.next()) yield this.#decodeEntry(row.key, row.value);
@@ -146,7 +146,7 @@ export class LogReader {
     const runs: EntryId[] = [];
     using rows = this.#store.scan("meta", TERM_RUN_RANGE.from, TERM_RUN_RANGE.to);
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
-      const run = termRunOf(row.key, row.value);
+      const run = decodeTermRunRow(row.key, row.value);
       if (run === undefined) throw this.#corruptionError("a term run row is corrupt");
       const before = runs.at(-1);
       if (run.term <= (before?.term ?? 0)) {
@@ -161,7 +161,7 @@ export class LogReader {
   }
 
   #decodeEntry(key: Uint8Array, row: Uint8Array): Entry {
-    const entry = entryOf(key, row);
+    const entry = decodeEntryRow(key, row);
     if (entry !== undefined) return entry;
     const index = key.length === 8 ? Number(Buffer.from(key).readBigUInt64BE()) : "with an unreadable key";
     throw this.#corruptionError(`log entry ${index} is corrupt: its checksum does not fit`);

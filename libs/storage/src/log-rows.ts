@@ -5,7 +5,7 @@ import {
   parseHexId,
   readUint32,
   readUint64,
-  textOf,
+  decodeUtf8,
   utf8,
   writeUint32,
   writeUint64,
@@ -96,7 +96,7 @@ export function entryRow(key: Uint8Array, entry: Entry, scratch?: Uint8Array): U
  *
  * @returns `undefined` if the row is corrupt.
  */
-export function entryOf(key: Uint8Array, row: Uint8Array): Entry | undefined {
+export function decodeEntryRow(key: Uint8Array, row: Uint8Array): Entry | undefined {
   const body = verifiedBody(key, row);
   if (body === undefined || body.length < ENTRY_HEADER_BYTES || key.length !== 8) return undefined;
   const type = ENTRY_TYPES[body[8]!];
@@ -121,7 +121,7 @@ export function numbersRow(key: Uint8Array, numbers: readonly number[]): Uint8Ar
  *
  * @returns `undefined` if the row is corrupt or doesn't hold `count` numbers.
  */
-export function numbersOf(key: Uint8Array, row: Uint8Array, count: number): readonly number[] | undefined {
+export function decodeNumbersRow(key: Uint8Array, row: Uint8Array, count: number): readonly number[] | undefined {
   const body = verifiedBody(key, row);
   if (body?.length !== 8 * count) return undefined;
   return Array.from({ length: count }, (_, position) => readUint64(body, 8 * position));
@@ -132,13 +132,13 @@ export function encodeActiveColumnRow(key: Uint8Array, { from, column }: ActiveC
 }
 
 export function decodeActiveColumnRow(key: Uint8Array, row: Uint8Array): ActiveColumn | undefined {
-  const [from = 0, columnNumber = 0] = numbersOf(key, row, 2) ?? [0, -1];
+  const [from = 0, columnNumber = 0] = decodeNumbersRow(key, row, 2) ?? [0, -1];
   const column = ENTRY_COLUMNS[columnNumber];
   return column && { from, column };
 }
 
-export function termRunOf(key: Uint8Array, row: Uint8Array): EntryId | undefined {
-  const term = numbersOf(key, row, 1)?.[0];
+export function decodeTermRunRow(key: Uint8Array, row: Uint8Array): EntryId | undefined {
+  const term = decodeNumbersRow(key, row, 1)?.[0];
   if (term === undefined || key.length !== TERM_RUN_PREFIX.length + 8) return undefined;
   return { term: term as Term, index: readUint64(key, TERM_RUN_PREFIX.length) as LogIndex };
 }
@@ -151,7 +151,7 @@ export function hardStateRow(key: Uint8Array, state: HardState): Uint8Array {
   return addChecksum(key, row);
 }
 
-export function hardStateOf(key: Uint8Array, row: Uint8Array): HardState | undefined {
+export function decodeHardStateRow(key: Uint8Array, row: Uint8Array): HardState | undefined {
   const body = verifiedBody(key, row);
   if (body?.length !== 16 && body?.length !== 24) return undefined;
   return {
@@ -178,7 +178,7 @@ export function configurationRow(key: Uint8Array, configuration: Configuration):
   return addChecksum(key, row);
 }
 
-export function configurationOf(key: Uint8Array, row: Uint8Array): Configuration | undefined {
+export function decodeConfigurationRow(key: Uint8Array, row: Uint8Array): Configuration | undefined {
   const body = verifiedBody(key, row);
   if (body === undefined) return undefined;
   const groups: MemberId[][] = [];
@@ -210,7 +210,7 @@ export function identityRow(key: Uint8Array, identity: LogIdentity, format: numb
   return addChecksum(key, concatBytes([new Uint8Array(CHECKSUM_BYTES), utf8(json)]));
 }
 
-export function identityOf(
+export function decodeIdentityRow(
   key: Uint8Array,
   row: Uint8Array,
 ): { readonly format: number; readonly identity: LogIdentity } | undefined {
@@ -218,7 +218,7 @@ export function identityOf(
   if (body === undefined) return undefined;
   // The checksum fits, so `encodeIdentityRow` wrote this. Later formats must keep these fields.
   const { format, clusterId, clusterName, memberId, memberName, directoryId, refoundedFrom } = JSON.parse(
-    textOf(body),
+    decodeUtf8(body),
   ) as { readonly [field in keyof LogIdentity]: string } & { readonly format: number };
   const ids = { clusterId: parseHexId(clusterId), memberId: parseHexId(memberId) as MemberId };
   const origin = refoundedFrom === undefined ? {} : { refoundedFrom: parseHexId(refoundedFrom) };

@@ -1,4 +1,4 @@
-import { binaryString, bytesOfBinaryString, EMPTY_BYTES } from "@quorate/base";
+import { binaryString, binaryStringToBytes, EMPTY_BYTES } from "@quorate/base";
 import { StorageClosedError } from "./errors";
 import type { KeyValueIterator, KeyValueScanOptions } from "./key-value-store";
 import type { MemoryTree } from "./memory-disk";
@@ -37,7 +37,7 @@ export class MemoryIterator implements KeyValueIterator {
       return undefined;
     }
     this.#lastKey = key;
-    return { key: bytesOfBinaryString(key), value: this.#options.keysOnly === true ? EMPTY_BYTES : value };
+    return { key: binaryStringToBytes(key), value: this.#options.keysOnly === true ? EMPTY_BYTES : value };
   }
 
   seek(target: Uint8Array): void {

@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { keyValueStoreContract } from "../testing/key-value-store.contract";
 import { MemoryDisk } from "./memory-disk";
 import { MemoryKeyValueStore } from "./memory-key-value-store";
@@ -18,7 +18,7 @@ describe("MemoryKeyValueStore on a disk that crashes", () => {
   const keysOn = (disk: MemoryDisk<"rows">): string[] => {
     using rows = new MemoryKeyValueStore(disk).scan("rows", utf8(""), undefined);
     const keys: string[] = [];
-    for (let row = rows.next(); row !== undefined; row = rows.next()) keys.push(textOf(row.key));
+    for (let row = rows.next(); row !== undefined; row = rows.next()) keys.push(decodeUtf8(row.key));
     return keys;
   };
 

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, randomChance, randomInteger, seededPrng, textOf, utf8 } from "@quorate/base";
+import { EMPTY_BYTES, randomChance, randomInteger, seededPrng, decodeUtf8, utf8 } from "@quorate/base";
 import { around } from "@quorate/testing";
 import type { KeyValueIterator, KeyValueScanOptions, KeyValueStore } from "../src/key-value-store";
 
@@ -35,7 +35,7 @@ export function keyValueStoreContract(name: string, newFixture: () => Promise<Ke
     };
     const get = (key: string, column: ContractColumn = "one"): string | undefined => {
       const value = store.get(column, utf8(key));
-      return value === undefined ? undefined : textOf(value);
+      return value === undefined ? undefined : decodeUtf8(value);
     };
     const keys = (from: string, to?: string, options?: KeyValueScanOptions): string => {
       using rows = store.scan("one", utf8(from), to === undefined ? undefined : utf8(to), options);
@@ -55,7 +55,7 @@ export function keyValueStoreContract(name: string, newFixture: () => Promise<Ke
 
         const values = store.getMany("one", [utf8("b"), utf8("x"), utf8("a"), utf8("b")]);
 
-        expect(values.map((value) => value && textOf(value))).toEqual(["2", undefined, "1", "2"]);
+        expect(values.map((value) => value && decodeUtf8(value))).toEqual(["2", undefined, "1", "2"]);
         expect(store.getMany("one", [])).toEqual([]);
       });
 
@@ -250,14 +250,14 @@ export function keyValueStoreContract(name: string, newFixture: () => Promise<Ke
         using rows = store.scan("one", utf8("a"), undefined);
         using keysOnly = store.scan("one", utf8("a"), undefined, { keysOnly: true });
 
-        expect(readAllRows(rows).map(({ value }) => textOf(value))).toEqual(["1", "2", "3", "4", "5"]);
+        expect(readAllRows(rows).map(({ value }) => decodeUtf8(value))).toEqual(["1", "2", "3", "4", "5"]);
         expect(readAllRows(keysOnly).map(({ value }) => value.length)).toEqual([0, 0, 0, 0, 0]);
       });
 
       it("show the rows as they were at the beginning", () => {
         using rows = store.scan("one", utf8("b"), undefined);
         using backwards = store.scan("one", utf8("a"), undefined, { reverse: true });
-        expect(textOf(rows.next()!.key)).toBe("b");
+        expect(decodeUtf8(rows.next()!.key)).toBe("b");
 
         const batch = store.batch();
         batch.del("one", utf8("ba"));
@@ -266,7 +266,7 @@ export function keyValueStoreContract(name: string, newFixture: () => Promise<Ke
         batch.write({ sync: false });
         store.clearRange("one", utf8("d"), utf8("e"));
 
-        expect(readAllRows(rows).map(({ key, value }) => `${textOf(key)}=${textOf(value)}`)).toEqual([
+        expect(readAllRows(rows).map(({ key, value }) => `${decodeUtf8(key)}=${decodeUtf8(value)}`)).toEqual([
           "ba=3",
           "c=4",
           "d=5",
@@ -291,7 +291,7 @@ export function keyValueStoreContract(name: string, newFixture: () => Promise<Ke
         const first = rows.next()!;
         while (rows.next() !== undefined);
 
-        expect([textOf(first.key), textOf(first.value)]).toEqual(["a", "1"]);
+        expect([decodeUtf8(first.key), decodeUtf8(first.value)]).toEqual(["a", "1"]);
       });
 
       it("stay at the end", () => {
@@ -317,7 +317,7 @@ export function keyValueStoreContract(name: string, newFixture: () => Promise<Ke
 
       const nextKey = (rows: KeyValueIterator): string | undefined => {
         const row = rows.next();
-        return row && textOf(row.key);
+        return row && decodeUtf8(row.key);
       };
 
       it.each([false, true])("go back if the scan allows it (reverse: %s)", (reverse) => {
@@ -485,6 +485,6 @@ function readAllRows(rows: KeyValueIterator): { readonly key: Uint8Array; readon
 
 function remainingKeys(rows: KeyValueIterator): string {
   return readAllRows(rows)
-    .map(({ key }) => textOf(key))
+    .map(({ key }) => decodeUtf8(key))
     .join(" ");
 }

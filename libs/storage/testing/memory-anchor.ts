@@ -1,4 +1,4 @@
-import { copyOf } from "@quorate/base";
+import { copyBytes } from "@quorate/base";
 import type { AnchorMedium } from "../src/slotted-anchor";
 import { ANCHOR_SLOT_BYTES } from "../src/anchor-slot";
 
@@ -8,7 +8,7 @@ export class MemoryAnchorDisk implements AnchorMedium {
   #bytes = new Uint8Array(0);
 
   read(): Uint8Array {
-    return copyOf(this.#bytes);
+    return copyBytes(this.#bytes);
   }
 
   write(offset: number, bytes: Uint8Array): void {

@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import { ENTRY_COLUMNS } from "../src/entry-columns";
-import { identityOf, identityRow, LOG_FORMAT, META_KEYS, type LogColumn } from "../src/log-rows";
+import { decodeIdentityRow, identityRow, LOG_FORMAT, META_KEYS, type LogColumn } from "../src/log-rows";
 import { logStorageContract } from "../testing/log-storage.contract";
 import { MemoryKeyValueStore } from "../src/memory-key-value-store";
 import { MemoryLogDisk, MemoryLogStorage } from "../testing/memory-log-storage";
@@ -111,7 +111,7 @@ describe("a log of format 1", () => {
     disk.crash(disk.unsyncedBatches);
 
     const key = META_KEYS.identity;
-    expect(await withRows(disk, (store) => identityOf(key, store.get("meta", key)!))).toEqual({
+    expect(await withRows(disk, (store) => decodeIdentityRow(key, store.get("meta", key)!))).toEqual({
       format: LOG_FORMAT,
       identity: foundation.identity,
     });

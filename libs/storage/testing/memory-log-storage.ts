@@ -1,4 +1,4 @@
-import { binaryString, bytesOfBinaryString } from "@quorate/base";
+import { binaryString, binaryStringToBytes } from "@quorate/base";
 import type { EntryId, HardState } from "@quorate/raft";
 import {
   KeyValueLogStorage,
@@ -9,11 +9,11 @@ import {
 import { ENTRY_COLUMNS } from "../src/entry-columns";
 import {
   entryKey,
-  entryOf,
-  hardStateOf,
+  decodeEntryRow,
+  decodeHardStateRow,
   LOG_COLUMNS,
   META_KEYS,
-  numbersOf,
+  decodeNumbersRow,
   type LogColumn,
 } from "../src/log-rows";
 import type { LogStorage } from "../src/log-storage";
@@ -34,24 +34,24 @@ export class MemoryLogDisk extends MemoryDisk<LogColumn> {
     const compacted = this.#compacted;
     const ends = ENTRY_COLUMNS.flatMap((column) => {
       const key = this.durableTree(column).maxKey();
-      return key === undefined ? [] : (this.#row(column, bytesOfBinaryString(key), entryOf) ?? []);
+      return key === undefined ? [] : (this.#row(column, binaryStringToBytes(key), decodeEntryRow) ?? []);
     });
     const { term, index } = [compacted, ...ends].reduce((a, b) => (b.index > a.index ? b : a));
     return { term, index };
   }
 
   get hardState(): HardState | undefined {
-    return this.#row("meta", META_KEYS.hardState, hardStateOf);
+    return this.#row("meta", META_KEYS.hardState, decodeHardStateRow);
   }
 
   /** True if `entry` is in the log or was already removed. */
   hasEntry({ term, index }: EntryId): boolean {
     if (index <= this.#compacted.index) return true;
-    return ENTRY_COLUMNS.some((column) => this.#row(column, entryKey(index), entryOf)?.term === term);
+    return ENTRY_COLUMNS.some((column) => this.#row(column, entryKey(index), decodeEntryRow)?.term === term);
   }
 
   get #compacted(): EntryId {
-    const row = this.#row("meta", META_KEYS.compacted, (key, value) => numbersOf(key, value, 3));
+    const row = this.#row("meta", META_KEYS.compacted, (key, value) => decodeNumbersRow(key, value, 3));
     const [term = 0, index = 0] = row ?? [];
     return { term, index } as EntryId;
   }

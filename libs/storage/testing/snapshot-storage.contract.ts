@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import type { LogIndex } from "@quorate/raft";
 import type { KeyValueStore } from "../src/key-value-store";
 import type { SnapshotStorage } from "../src/snapshot-storage";
@@ -112,5 +112,5 @@ function put(store: KeyValueStore<Column>, text: string): void {
 }
 
 function readText(store: KeyValueStore<Column>): string {
-  return textOf(store.get("a", KEY) ?? utf8("nothing"));
+  return decodeUtf8(store.get("a", KEY) ?? utf8("nothing"));
 }

@@ -9,7 +9,7 @@ export type MetricSource = (done: (text: string) => void) => void;
 export interface MetricPage {
   readonly text: string;
   /** When the metrics were read, in milliseconds since 1970. */
-  readonly at: number;
+  readonly readAt: number;
 }
 
 /** How long a stopping service waits for the last read of its metrics. A gateway queries its member, which may be down. */
@@ -48,7 +48,7 @@ export function exportMetrics(source: MetricSource): AsyncDisposable {
 async function readAndSend(source: MetricSource): Promise<void> {
   try {
     const text = await new Promise<string>(source);
-    send?.({ text, at: Date.now() });
+    send?.({ text, readAt: Date.now() });
   } catch (error) {
     telemetryFailed("metrics", error);
   }

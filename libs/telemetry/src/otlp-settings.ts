@@ -1,5 +1,5 @@
 // Reads OpenTelemetry's standard environment variables without its SDK, so that a process that exports nothing never loads the SDK. No value stops a process: an invalid one gets a warning and counts as unset, as the specification demands.
-import { hideCredentials, proxiesIn, proxyFor } from "@quorate/base";
+import { hideCredentials, readProxySettings, proxyFor } from "@quorate/base";
 import { unsupportedVariables, type Variables } from "./unsupported-variables";
 import { QUORATE_VERSION } from "./version";
 
@@ -110,7 +110,7 @@ class VariableReader {
       timeoutMs: this.number(this.#variableFor(signal, "TIMEOUT"), DEFAULT.timeout),
       proxy: proxyFor(
         url,
-        proxiesIn(this.env, "OTLP", (warning) => this.warnings.add(warning)),
+        readProxySettings(this.env, "OTLP", (warning) => this.warnings.add(warning)),
       ),
       tlsFiles: { ca: tlsFilePath("CERTIFICATE"), cert: tlsFilePath("CLIENT_CERTIFICATE"), key: tlsFilePath("CLIENT_KEY") },
     };

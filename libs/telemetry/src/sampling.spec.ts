@@ -1,4 +1,4 @@
-import { samplerFor, TracingConfigurationError } from "./sampling";
+import { createSampler, TracingConfigurationError } from "./sampling";
 import { formatTraceContext, type TraceContext } from "./trace-context";
 
 const spanId = "b7ad6b7169203331";
@@ -16,7 +16,7 @@ describe("samplerFor", () => {
     ["always_on", true, true, true],
     ["always_off", false, false, false],
   ])("%s: root %s, sampled parent %s, other parent %s", (name, root, sampledParent, otherParent) => {
-    const sampler = samplerFor({ OTEL_TRACES_SAMPLER: name }, () => 0.5);
+    const sampler = createSampler({ OTEL_TRACES_SAMPLER: name }, () => 0.5);
     expect([sampler(undefined), sampler(context(true)), sampler(context(false))]).toEqual([
       root,
       sampledParent,
@@ -27,13 +27,13 @@ describe("samplerFor", () => {
   it("samples the configured ratio of new traces", () => {
     for (const name of ["traceidratio", "parentbased_traceidratio"]) {
       const env = { OTEL_TRACES_SAMPLER: name, OTEL_TRACES_SAMPLER_ARG: "0.1" };
-      expect(samplerFor(env, () => 0.09)(undefined)).toBe(true);
-      expect(samplerFor(env, () => 0.1)(undefined)).toBe(false);
+      expect(createSampler(env, () => 0.09)(undefined)).toBe(true);
+      expect(createSampler(env, () => 0.1)(undefined)).toBe(false);
     }
   });
 
   it("decides by the trace id if the parent doesn't decide", () => {
-    const sampler = samplerFor(
+    const sampler = createSampler(
       { OTEL_TRACES_SAMPLER: "traceidratio", OTEL_TRACES_SAMPLER_ARG: "0.5" },
       () => 0,
     );
@@ -42,12 +42,12 @@ describe("samplerFor", () => {
   });
 
   it("refuses unknown samplers and invalid ratios", () => {
-    expect(() => samplerFor({ OTEL_TRACES_SAMPLER: "sometimes" }, () => 0)).toThrow(
+    expect(() => createSampler({ OTEL_TRACES_SAMPLER: "sometimes" }, () => 0)).toThrow(
       TracingConfigurationError,
     );
     for (const ratio of ["2", "-1", "half"]) {
       const env = { OTEL_TRACES_SAMPLER: "traceidratio", OTEL_TRACES_SAMPLER_ARG: ratio };
-      expect(() => samplerFor(env, () => 0)).toThrow("a number from 0 to 1");
+      expect(() => createSampler(env, () => 0)).toThrow("a number from 0 to 1");
     }
   });
 });

@@ -28,7 +28,7 @@ export class TracingConfigurationError extends Error {
  * @param random Returns a number from 0 to below 1. Called for each request that begins a trace.
  * @throws {TracingConfigurationError} A variable has an invalid value.
  */
-export function samplerFor(env: Readonly<Record<string, string | undefined>>, random: () => number): Sampler {
+export function createSampler(env: Readonly<Record<string, string | undefined>>, random: () => number): Sampler {
   const name = env.OTEL_TRACES_SAMPLER || "parentbased_always_on";
   const rootName = name.replace(/^parentbased_/, "");
   const root = rootName === "traceidratio" ? ratioSampler(parseRatio(env), random) : CONSTANT_SAMPLERS.get(rootName);

@@ -1,7 +1,7 @@
 import { telemetryFailureListener } from "./contain";
 import { EXPORT_FAILURES } from "./export-failures";
 import { otlpSettings, type ProcessName } from "./otlp-settings";
-import { samplerFor, TracingConfigurationError, type Sampler } from "./sampling";
+import { createSampler, TracingConfigurationError, type Sampler } from "./sampling";
 import { NO_TRACER, type Tracer } from "./tracer";
 import type * as TracingPart from "./tracing.part";
 import type { Variables } from "./unsupported-variables";
@@ -45,7 +45,7 @@ export function loadTracing(): typeof TracingPart {
 /** Returns the sampler that the variables choose. A variable with an invalid value counts as unset. */
 function createSamplerLeniently(env: Variables, random: () => number): Sampler {
   try {
-    return samplerFor(env, random);
+    return createSampler(env, random);
   } catch (error) {
     if (!(error instanceof TracingConfigurationError)) throw error;
     EXPORT_FAILURES.logger?.warn(`${error.message}; it counts as unset`);

@@ -5,7 +5,7 @@ export {
   parseCommand,
   replayTranscript,
   runTranscript,
-  transcriptsIn,
+  listTranscripts,
   TranscriptError,
   type TranscriptCommand,
   type TranscriptFile,

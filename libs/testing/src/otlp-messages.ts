@@ -47,7 +47,7 @@ export interface ExportedLog extends Exported, SpanIds {
   readonly body: unknown;
 }
 
-export function spansIn(request: Buffer): ExportedSpan[] {
+export function decodeSpans(request: Buffer): ExportedSpan[] {
   return decodeItems(request, (span, resource) => ({
     resource,
     ...decodeSpanIds(span, 1),
@@ -63,7 +63,7 @@ export function spansIn(request: Buffer): ExportedSpan[] {
   }));
 }
 
-export function metricsIn(request: Buffer): ExportedMetric[] {
+export function decodeMetrics(request: Buffer): ExportedMetric[] {
   return decodeItems(request, (metric, resource) => {
     const shared = { resource, name: metric.text(1), unit: metric.text(3) };
     const numberPoints = (data: ProtobufFields, type: ExportedMetric["type"]): ExportedMetric[] =>
@@ -90,7 +90,7 @@ export function metricsIn(request: Buffer): ExportedMetric[] {
   }).flat();
 }
 
-export function logsIn(request: Buffer): ExportedLog[] {
+export function decodeLogs(request: Buffer): ExportedLog[] {
   return decodeItems(request, (record, resource) => ({
     resource,
     severity: record.integer(2),

@@ -10,9 +10,9 @@ import { createServer as createTlsServer, type ServerOptions } from "node:https"
 import type { AddressInfo } from "node:net";
 import { gunzipSync } from "node:zlib";
 import {
-  logsIn,
-  metricsIn,
-  spansIn,
+  decodeLogs,
+  decodeMetrics,
+  decodeSpans,
   type ExportedLog,
   type ExportedMetric,
   type ExportedSpan,
@@ -55,16 +55,16 @@ export class TraceCollector implements AsyncDisposable {
   }
 
   get spans(): ExportedSpan[] {
-    return this.#bodiesOf("traces").flatMap(spansIn);
+    return this.#bodiesOf("traces").flatMap(decodeSpans);
   }
 
   /** The data points of all exports, the oldest first. */
   get metrics(): ExportedMetric[] {
-    return this.#bodiesOf("metrics").flatMap(metricsIn);
+    return this.#bodiesOf("metrics").flatMap(decodeMetrics);
   }
 
   get logs(): ExportedLog[] {
-    return this.#bodiesOf("logs").flatMap(logsIn);
+    return this.#bodiesOf("logs").flatMap(decodeLogs);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseCommand, replayTranscript, runTranscript, TranscriptError, transcriptsIn } from "./transcript";
+import { parseCommand, replayTranscript, runTranscript, TranscriptError, listTranscripts } from "./transcript";
 
 const echo = ({ positional }: { positional: readonly string[] }): string => positional.join("\n");
 
@@ -72,6 +72,6 @@ describe("runTranscript", () => {
     writeFileSync(path, "say a\n----\nb\n");
     runTranscript(path, echo);
     expect(readFileSync(path, "utf8")).toBe("say a\n----\na\n");
-    expect(transcriptsIn(directory)).toEqual([{ name: "case", path }]);
+    expect(listTranscripts(directory)).toEqual([{ name: "case", path }]);
   });
 });

@@ -77,7 +77,7 @@ export function runTranscript(
 }
 
 /** Lists the transcripts (`*.txt`) of a directory by name. */
-export function transcriptsIn(directory: string): TranscriptFile[] {
+export function listTranscripts(directory: string): TranscriptFile[] {
   return readdirSync(directory)
     .filter((file) => file.endsWith(".txt"))
     .sort()

@@ -1,5 +1,5 @@
 import type { X509Certificate } from "node:crypto";
-import { fieldsOf, type CertificateFields } from "./certificate-fields";
+import { parseCertificateFields, type CertificateFields } from "./certificate-fields";
 import { DER, DerError, DerReader } from "./der-reader";
 
 /** The role of a certificate's owner in a connection. */
@@ -37,8 +37,8 @@ export function hasPlainChain(
     if (trusted.some(({ raw }) => raw.equals(leaf.raw))) return true;
     // The search goes down from the trusted CAs, so no untrusted key is ever used to verify a signature.
     let issuers = trusted
-      .filter((ca) => (ca.ca || fieldsOf(ca).isVersion1) && isValid(ca))
-      .map((ca) => ({ ca, pathLength: pathLengthOf(fieldsOf(ca)) }));
+      .filter((ca) => (ca.ca || parseCertificateFields(ca).isVersion1) && isValid(ca))
+      .map((ca) => ({ ca, pathLength: pathLengthOf(parseCertificateFields(ca)) }));
     let unverified = intermediates.filter((ca) => ca.ca && isValid(ca));
     while (issuers.length > 0) {
       if (issuers.some(({ ca }) => isSignedBy(leaf, ca))) return true;
@@ -46,7 +46,7 @@ export function hasPlainChain(
       issuers = unverified.flatMap((ca) => {
         const issuer = eligibleIssuers.find((candidate) => isSignedBy(ca, candidate.ca));
         if (issuer === undefined) return [];
-        return [{ ca, pathLength: Math.min(issuer.pathLength - 1, pathLengthOf(fieldsOf(ca))) }];
+        return [{ ca, pathLength: Math.min(issuer.pathLength - 1, pathLengthOf(parseCertificateFields(ca))) }];
       });
       unverified = unverified.filter((candidate) => !issuers.some(({ ca }) => ca === candidate));
     }
@@ -71,7 +71,7 @@ function isValidFor(certificate: X509Certificate, role: TlsRole): boolean {
   if (!(Date.parse(certificate.validFrom) <= now && now <= Date.parse(certificate.validTo))) return false;
   if (!hasUsage(certificate, role)) return false;
   if ((certificate.publicKey.asymmetricKeyDetails?.modulusLength ?? Infinity) < RSA_BITS_MIN) return false;
-  const { extensions } = fieldsOf(certificate);
+  const { extensions } = parseCertificateFields(certificate);
   if (extensions.has(NAME_CONSTRAINTS) || extensions.has(POLICY_CONSTRAINTS)) return false;
   return [...extensions].every(([id, { isCritical }]) => !isCritical || KNOWN_EXTENSIONS.has(id));
 }
@@ -79,7 +79,7 @@ function isValidFor(certificate: X509Certificate, role: TlsRole): boolean {
 function isSignedBy(certificate: X509Certificate, ca: X509Certificate): boolean {
   return (
     certificate.checkIssued(ca) &&
-    STRONG_SIGNATURE.test(fieldsOf(certificate).signatureAlgorithm) &&
+    STRONG_SIGNATURE.test(parseCertificateFields(certificate).signatureAlgorithm) &&
     certificate.verify(ca.publicKey)
   );
 }

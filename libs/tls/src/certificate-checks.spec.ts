@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { testCertificate } from "@quorate/testing";
-import { hasAllowedName, revokedIn, type AllowedNames } from "./certificate-checks";
+import { hasAllowedName, findRevoked, type AllowedNames } from "./certificate-checks";
 import { selfSignedCertificate } from "./issue-certificate";
 
 const hosts = ["m1.example", "*.members.example", "10.0.0.1", "fd00::1"];
@@ -42,7 +42,7 @@ describe("hasAllowedName", () => {
 describe("revokedIn", () => {
   it("compares the serial number", () => {
     const listed = (...serials: readonly string[]): boolean =>
-      revokedIn([member], [], {
+      findRevoked([member], [], {
         serials: new Set(serials),
         serialsByIssuer: new Map(),
         nextUpdate: undefined,

@@ -1,6 +1,6 @@
 import type { X509Certificate } from "node:crypto";
 import { isForHost } from "./host-names";
-import { fieldsOf } from "./certificate-fields";
+import { parseCertificateFields } from "./certificate-fields";
 import type { Revocations } from "./revocations";
 
 /** The names that a client's or member's certificate may have. */
@@ -26,7 +26,7 @@ export function hasAllowedName(
  * @param presented The certificates that the peer has presented, the leaf first. As in etcd, only their serial numbers are compared.
  * @param trusted An intermediate CA among them is checked too. Otherwise its clients would get in by not sending it.
  */
-export function revokedIn(
+export function findRevoked(
   presented: readonly X509Certificate[],
   trusted: readonly X509Certificate[],
   { serials, serialsByIssuer }: Revocations,
@@ -40,7 +40,7 @@ export function revokedIn(
   for (const certificate of chain)
     for (const ca of trusted) if (!isRoot(ca) && certificate.checkIssued(ca)) chain.add(ca);
   return trusted.find(
-    (ca) => chain.has(ca) && serialsByIssuer.get(fieldsOf(ca).issuer)?.has(ca.serialNumber),
+    (ca) => chain.has(ca) && serialsByIssuer.get(parseCertificateFields(ca).issuer)?.has(ca.serialNumber),
   );
 }
 

@@ -18,7 +18,7 @@ const EXTENSIONS_TAG = 0xa3;
  *
  * @throws {DerError}
  */
-export function fieldsOf({ raw }: X509Certificate): CertificateFields {
+export function parseCertificateFields({ raw }: X509Certificate): CertificateFields {
   const fields = new DerReader(raw).enter(DER.sequence).enter(DER.sequence);
   const isVersion1 = fields.next !== VERSION_TAG;
   if (!isVersion1) fields.read(VERSION_TAG);

@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate, type KeyObject } from "node:crypto";
 import { messageOf } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
-import { secureContextOf } from "./secure-context";
+import { createEtcdSecureContext } from "./secure-context";
 
 /** The flags that name the files, for messages. */
 export interface TlsFlags {
@@ -68,7 +68,7 @@ export function readCertificates(files: CertificateFiles, read = readNow): Certi
   return {
     ...(cert !== undefined && key !== undefined && readPair(cert, key, flags, read)),
     ...(trustedCa !== undefined && {
-      ca: readTlsFile(flags.trustedCa, trustedCa, certificatesIn, read).map(String),
+      ca: readTlsFile(flags.trustedCa, trustedCa, parseCertificates, read).map(String),
     }),
   };
 }
@@ -92,7 +92,7 @@ export function readTlsFile<Content>(
  *
  * @throws {Error} The file has no certificate in PEM, or a corrupt one.
  */
-export function certificatesIn(file: Buffer): X509Certificate[] {
+export function parseCertificates(file: Buffer): X509Certificate[] {
   const blocks = file
     .toString("latin1")
     .split(CERTIFICATE_START)
@@ -111,11 +111,11 @@ function readPair(certPath: string, keyPath: string, flags: TlsFlags, read: Read
     flags.cert,
     certPath,
     (file) => {
-      const chain = certificatesIn(file);
+      const chain = parseCertificates(file);
       if (!chain[0]!.checkPrivateKey(privateKey))
         throw new Error(`the key in ${flags.key} ${keyPath} does not belong to its first certificate`);
       const pair = { cert: chain.join(""), key: String(privateKey.export({ type: "pkcs8", format: "pem" })) };
-      secureContextOf(pair); // throws for a key or signature that is too weak
+      createEtcdSecureContext(pair); // throws for a key or signature that is too weak
       return pair;
     },
     read,

@@ -1,6 +1,6 @@
 export { commonNameOf, type AllowedNames } from "./certificate-checks";
 export {
-  certificatesIn,
+  parseCertificates,
   TlsFilesError,
   type TlsFlags,
   readCertificates,
@@ -17,7 +17,7 @@ export {
   type CertificateRequest,
 } from "./issue-certificate";
 export { readRevocations } from "./revocations";
-export { secureContextOf } from "./secure-context";
+export { createEtcdSecureContext } from "./secure-context";
 export { hasSelfSignedFiles, selfSignedFiles } from "./self-signed-files";
 export { TlsDialer, type TlsDialerOptions } from "./tls-dialer";
 export { readTlsFiles, type TlsFiles, TlsFileWatch } from "./tls-files";

@@ -9,7 +9,7 @@ import {
 const HAS_SECURITY_LEVELS = process.versions["boringssl"] === undefined;
 
 /** Returns a context that accepts the CAs and key sizes that etcd accepts. */
-export function secureContextOf(options: SecureContextOptions): SecureContext {
+export function createEtcdSecureContext(options: SecureContextOptions): SecureContext {
   const { ciphers = DEFAULT_CIPHERS, ca } = options;
   // Node refuses a level in a list that has only suites of TLS 1.3.
   const takesLevel = HAS_SECURITY_LEVELS && ciphers.split(":").some((name) => !name.startsWith("TLS_"));

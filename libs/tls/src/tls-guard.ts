@@ -7,10 +7,10 @@ import {
   type TLSSocket,
 } from "node:tls";
 import { backgroundClock, messageOf, onBeat } from "@quorate/base";
-import { certificatesIn } from "./certificate-files";
-import { secureContextOf } from "./secure-context";
+import { parseCertificates } from "./certificate-files";
+import { createEtcdSecureContext } from "./secure-context";
 import { hasPlainChain, hasUsage, type TlsRole } from "./certificate-chain";
-import { hasAllowedName, revokedIn, type AllowedNames } from "./certificate-checks";
+import { hasAllowedName, findRevoked, type AllowedNames } from "./certificate-checks";
 import type { CertificatePair } from "./issue-certificate";
 import { namesHosts } from "./peer-address";
 import type { Revocations } from "./revocations";
@@ -161,7 +161,7 @@ export class TlsGuard {
 
   #findRevocation(chain: readonly X509Certificate[]): string | undefined {
     const { revocations } = this.#secrets;
-    const revoked = revocations && revokedIn(chain, this.#trusted, revocations);
+    const revoked = revocations && findRevoked(chain, this.#trusted, revocations);
     if (revoked === undefined) return undefined;
     const subject = revoked === chain[0] ? "its certificate" : "the certificate of its CA";
     return `${subject} is revoked: serial number ${revoked.serialNumber}`;
@@ -205,9 +205,9 @@ export class TlsGuard {
   #applySecrets(secrets: TlsSecrets): SecureContext {
     const { minVersion, maxVersion, ciphers } = this.options;
     const { cert, key, ca = this.more.ca } = secrets;
-    const context = secureContextOf({ ...this.more, cert, key, ca, minVersion, maxVersion, ciphers });
+    const context = createEtcdSecureContext({ ...this.more, cert, key, ca, minVersion, maxVersion, ciphers });
     this.#secrets = secrets;
-    this.#trusted = secrets.ca === undefined ? [] : certificatesIn(Buffer.from(secrets.ca.join("")));
+    this.#trusted = secrets.ca === undefined ? [] : parseCertificates(Buffer.from(secrets.ca.join("")));
     return context;
   }
 
@@ -215,7 +215,7 @@ export class TlsGuard {
     for (const [socket, chain] of this.#openConnections) {
       const reason = this.#findRevocation(chain);
       if (reason === undefined) continue;
-      this.dependencies.logger?.warn("closed connection", { ...addressOf(socket), reason });
+      this.dependencies.logger?.warn("closed connection", { ...peerLogFields(socket), reason });
       socket.destroy();
     }
     const revoked = [...this.#acceptedChains].filter(([, chain]) => this.#findRevocation(chain) !== undefined);
@@ -242,7 +242,7 @@ export function systemAuthorities(): string[] {
 }
 
 /** Returns the peer's address as log fields. Call it early, because a closed socket no longer has them. */
-export function addressOf({ remoteAddress, remotePort }: RemoteAddress): RemoteAddress {
+export function peerLogFields({ remoteAddress, remotePort }: RemoteAddress): RemoteAddress {
   return { remoteAddress: withoutMapping(remoteAddress), remotePort };
 }
 

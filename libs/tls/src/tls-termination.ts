@@ -5,7 +5,7 @@ import { TLSSocket, type SecureVersion } from "node:tls";
 import { startTimer } from "@quorate/base";
 import { isForAddress } from "./peer-address";
 import {
-  addressOf,
+  peerLogFields,
   systemAuthorities,
   TlsGuard,
   type RemoteAddress,
@@ -80,7 +80,7 @@ export class TlsTermination {
   /** Starts a handshake. The connection belongs to this object afterwards. */
   take(connection: Duplex & RemoteAddress): void {
     const { clientCertificates, protocols = ["h2", "http/1.1"], handshakeMs = HANDSHAKE_MS } = this.options;
-    const address = addressOf(connection);
+    const address = peerLogFields(connection);
     const socket = new TLSSocket(connection, {
       isServer: true,
       secureContext: this.#verifier.context(),

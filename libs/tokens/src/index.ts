@@ -1,7 +1,7 @@
 export {
-  callerOfToken,
+  authenticateCaller,
   generateTokenKey,
-  tokenOf,
+  parseAuthorization,
   type TokenDependencies,
   type TokenProvider,
 } from "./token-provider";

@@ -5,7 +5,7 @@ import type { AuthState, Caller, User } from "@quorate/auth";
 import { createSigner, createVerifier, type Algorithm } from "fast-jwt";
 import { parseDurationMs } from "@quorate/options";
 import {
-  clusterInTokens,
+  formatClusterId,
   type IssuedToken,
   type TokenDependencies,
   type TokenProvider,
@@ -46,7 +46,7 @@ const KEY_HASH_CHARACTERS = 16;
  *
  * @throws {TokenSettingsError}
  */
-export function jwtSettingsOf(setting: string, read?: (path: string) => Buffer): JwtSettings {
+export function parseJwtSettings(setting: string, read?: (path: string) => Buffer): JwtSettings {
   const fields = new Map(
     setting
       .split(",")
@@ -137,7 +137,7 @@ export class JwtTokens implements TokenProvider {
       const hash = createHash("sha256").update(tokenKey).digest("hex").slice(0, KEY_HASH_CHARACTERS);
       this.#keyHash = { tokenKey, hash };
     }
-    return `${clusterInTokens(this.dependencies)}-${this.#keyHash.hash}`;
+    return `${formatClusterId(this.dependencies)}-${this.#keyHash.hash}`;
   }
 }
 

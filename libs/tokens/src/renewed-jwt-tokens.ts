@@ -1,7 +1,7 @@
 import type { AuthState, Caller, User } from "@quorate/auth";
 import { SecretFiles } from "@quorate/credentials";
 import type { Subscription } from "@quorate/transport";
-import { JwtTokens, jwtSettingsOf, TokenSettingsError, type JwtSettings } from "./jwt-tokens";
+import { JwtTokens, parseJwtSettings, TokenSettingsError, type JwtSettings } from "./jwt-tokens";
 import type { IssuedToken, TokenDependencies, TokenProvider } from "./token-provider";
 
 /** The minimum length of a rotated secret, so that a truncated file doesn't leave one that can be guessed. */
@@ -20,7 +20,7 @@ export class RenewedJwtTokens implements TokenProvider {
     private readonly setting: string,
     private readonly dependencies: TokenDependencies,
   ) {
-    this.#initialSettings = jwtSettingsOf(setting);
+    this.#initialSettings = parseJwtSettings(setting);
     this.#tokens = new JwtTokens(this.#initialSettings, dependencies);
   }
 
@@ -45,7 +45,7 @@ export class RenewedJwtTokens implements TokenProvider {
 
   #applyKeys(contents: readonly Buffer[]): void {
     const { paths, checkingKey: verificationKey } = this.#initialSettings;
-    const settings = jwtSettingsOf(this.setting, (path) => contents[paths.indexOf(path)]!);
+    const settings = parseJwtSettings(this.setting, (path) => contents[paths.indexOf(path)]!);
     if (settings.checkingKey.length < Math.min(SECRET_BYTES_MIN, verificationKey.length))
       throw new TokenSettingsError(`--auth-token: the new key has less than ${SECRET_BYTES_MIN} bytes`);
     this.#tokens = new JwtTokens(settings, this.dependencies);

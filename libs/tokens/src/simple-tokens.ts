@@ -1,7 +1,7 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import type { AuthState, Caller, User } from "@quorate/auth";
 import type { Subscription } from "@quorate/transport";
-import { clusterInTokens, type TokenDependencies, type TokenProvider } from "./token-provider";
+import { formatClusterId, type TokenDependencies, type TokenProvider } from "./token-provider";
 import { TokenUses } from "./token-uses";
 
 export interface SimpleTokensOptions {
@@ -54,7 +54,7 @@ export class SimpleTokens implements TokenProvider {
     // A session token gets a negative issue time, so it counts as expired at every process that remembers no use of it.
     const encodedIssueTime = isSession ? -issuedAt : issuedAt;
     const claims = [Buffer.from(name).toString("base64url"), encodedIssueTime.toString(36), since.toString(36)];
-    const text = `${claims.join(".")}-${clusterInTokens(this.dependencies)}`;
+    const text = `${claims.join(".")}-${formatClusterId(this.dependencies)}`;
     const signature = signatureOf(tokenKey, text);
     // The issue time is by this machine's clock. The other processes are sent the token's age, which is valid on any clock.
     this.#uses.recordIssue(tokenIdOf(signature), issuedAt);
@@ -68,7 +68,7 @@ export class SimpleTokens implements TokenProvider {
     if (verified === undefined || this.#uses.hasEnded(verified.id)) return undefined;
     const { ttlMs } = this.options;
     const now = this.dependencies.now();
-    const unusedMs = now - (this.#uses.lastOf(verified.id) ?? verified.issuedAt);
+    const unusedMs = now - (this.#uses.lastUsedAt(verified.id) ?? verified.issuedAt);
     if (unusedMs > ttlMs) return undefined;
     if (unusedMs >= Math.max(USE_INTERVAL_MS_MIN, ttlMs / USES_PER_TTL)) this.#uses.recordUse(verified.id, now);
     return verified.caller;
@@ -85,7 +85,7 @@ export class SimpleTokens implements TokenProvider {
   }
 
   #verify(tokenKey: string, token: string): VerifiedToken | undefined {
-    const verified = verifyToken(tokenKey, clusterInTokens(this.dependencies), token);
+    const verified = verifyToken(tokenKey, formatClusterId(this.dependencies), token);
     if (verified === undefined) return undefined;
     this.#verified.set(token, verified);
     if (this.#verified.size > VERIFIED_CACHE_SIZE) this.#verified.delete(this.#verified.keys().next().value!);

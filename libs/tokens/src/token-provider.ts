@@ -23,7 +23,7 @@ export interface TokenDependencies {
 }
 
 /** Returns the cluster id in the form that tokens contain. */
-export function clusterInTokens({ cluster }: Pick<TokenDependencies, "cluster">): string {
+export function formatClusterId({ cluster }: Pick<TokenDependencies, "cluster">): string {
   return hexId(cluster?.id() ?? 0n);
 }
 
@@ -62,7 +62,7 @@ export function generateTokenKey(): string {
 }
 
 /** Returns the token of an authorization header, with or without "Bearer", as in etcd. */
-export function tokenOf(authorization: string | undefined): string | undefined {
+export function parseAuthorization(authorization: string | undefined): string | undefined {
   const token = authorization?.replace(/^Bearer /, "");
   return token === "" ? undefined : token;
 }
@@ -74,7 +74,7 @@ const ANONYMOUS: Caller = { user: "", revision: undefined, since: undefined };
  *
  * @param commonName The common name in the client certificate. It names the user if there is no token.
  */
-export function callerOfToken(
+export function authenticateCaller(
   { access, tokens }: { readonly access: AccessControl; readonly tokens: TokenProvider },
   token: string | undefined,
   commonName?: string,
@@ -82,7 +82,7 @@ export function callerOfToken(
   if (token === undefined) return commonName === undefined ? ANONYMOUS : { ...ANONYMOUS, user: commonName };
   const caller = tokens.callerOf(access.state, token);
   if (caller === undefined) return "invalid-auth-token";
-  const code = access.refusalOfUser(caller)?.code;
+  const code = access.checkUser(caller)?.code;
   // As in etcd, the tokens of a deleted user are invalid.
   return code === "user-not-found" ? "invalid-auth-token" : (code ?? caller);
 }

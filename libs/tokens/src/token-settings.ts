@@ -1,5 +1,5 @@
 import { integer, matching, type BrokenRule } from "@quorate/options";
-import { JwtTokens, jwtSettingsOf, TokenSettingsError, UnreadableKeyError } from "./jwt-tokens";
+import { JwtTokens, parseJwtSettings, TokenSettingsError, UnreadableKeyError } from "./jwt-tokens";
 import { RenewedJwtTokens } from "./renewed-jwt-tokens";
 import { SimpleTokens } from "./simple-tokens";
 import type { TokenDependencies, TokenProvider } from "./token-provider";
@@ -31,7 +31,7 @@ export const TOKEN_SETTINGS = {
 export function checkTokenSettings({ authToken }: { readonly authToken: string }): BrokenRule[] {
   if (authToken === "simple") return [];
   try {
-    new JwtTokens(jwtSettingsOf(authToken));
+    new JwtTokens(parseJwtSettings(authToken));
     return [];
   } catch (error) {
     if (error instanceof UnreadableKeyError) return [{ allowed: error.message, mayPass: true }];

@@ -30,7 +30,7 @@ export class TokenUses {
     private readonly dependencies: TokenDependencies,
   ) {}
 
-  lastOf(id: string): number | undefined {
+  lastUsedAt(id: string): number | undefined {
     return this.#usedAt.get(id);
   }
 

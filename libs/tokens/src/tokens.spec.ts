@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NO_AUTH } from "@quorate/auth";
-import { seededPrng, textOf, VirtualTime } from "@quorate/base";
+import { seededPrng, decodeUtf8, VirtualTime } from "@quorate/base";
 import { MemoryNetwork } from "../../transport/testing/memory-network";
 import { Subjects } from "@quorate/wire";
 import { createSigner } from "fast-jwt";
 import { parseClusterName } from "@quorate/protocol";
-import { JwtTokens, jwtSettingsOf } from "./jwt-tokens";
+import { JwtTokens, parseJwtSettings } from "./jwt-tokens";
 import { RenewedJwtTokens } from "./renewed-jwt-tokens";
 import { SimpleTokens } from "./simple-tokens";
 import type { TokenProvider } from "./token-provider";
@@ -36,7 +36,7 @@ function broker() {
   const heard: string[] = [];
   network
     .connect("listener")
-    .subscribe(subjects.tokenUses, ({ payload }) => void heard.push(textOf(payload)));
+    .subscribe(subjects.tokenUses, ({ payload }) => void heard.push(decodeUtf8(payload)));
   return { time, join, heard };
 }
 
@@ -143,7 +143,7 @@ describe("a JSON Web Token", () => {
 
   it.each(["RS256", "PS512", "HS256"])("holds its user and the auth revision: %s", (method) => {
     const given = method === "HS256" ? `priv-key=${directory}/secret` : keys;
-    const tokens = new JwtTokens(jwtSettingsOf(`jwt,sign-method=${method},${given},ttl=1m`));
+    const tokens = new JwtTokens(parseJwtSettings(`jwt,sign-method=${method},${given},ttl=1m`));
     const { token } = tokens.issue(state, ann) as { readonly token: string };
     expect(tokens.callerOf(state, token)).toEqual({ user: "ann ♥", revision: 7, since: undefined });
     const [header, payload, signature] = token.split(".") as [string, string, string];
@@ -169,13 +169,13 @@ describe("a JSON Web Token", () => {
       holds.push(tokens.callerOf(state, token) !== undefined);
     }
     expect(holds).toEqual([true, true, false]);
-    const next = new JwtTokens(jwtSettingsOf(setting)).issue(state, ann) as { readonly token: string };
+    const next = new JwtTokens(parseJwtSettings(setting)).issue(state, ann) as { readonly token: string };
     expect(tokens.callerOf(state, next.token)?.user).toBe(ann.name);
   });
 
   it("can be checked without the key that signs", () => {
-    const issuer = new JwtTokens(jwtSettingsOf(`jwt,sign-method=RS256,${keys}`));
-    const checker = new JwtTokens(jwtSettingsOf(`jwt,sign-method=RS256,pub-key=${directory}/pub`));
+    const issuer = new JwtTokens(parseJwtSettings(`jwt,sign-method=RS256,${keys}`));
+    const checker = new JwtTokens(parseJwtSettings(`jwt,sign-method=RS256,pub-key=${directory}/pub`));
     const { token } = issuer.issue(state, ann) as { readonly token: string };
     expect(checker.callerOf(state, token)?.user).toBe("ann ♥");
     expect(checker.issue(state, ann)).toBe("check-only-key");

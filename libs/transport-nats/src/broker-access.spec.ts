@@ -1,7 +1,7 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { brokerAccess, loginOf, newBrokerCredentials, publicKeyIn } from "./broker-access";
+import { brokerAccess, inboxTokenForKey, newBrokerCredentials, readPublicKey } from "./broker-access";
 import { BrokerAccessError } from "./errors";
 
 describe("brokerAccess", () => {
@@ -41,9 +41,9 @@ describe("brokerAccess", () => {
   it("signs with the key in a file, and uses the start of its public key as the login token", () => {
     const path = file("one", `${seed}\n`);
     const { login, authenticator } = brokerAccess({ natsUrl: ["a:1"], brokerCredentials: path });
-    expect(login).toBe(loginOf(publicKey));
+    expect(login).toBe(inboxTokenForKey(publicKey));
     expect(authenticator!("x")).toMatchObject({ nkey: publicKey, sig: expect.any(String) as string });
-    expect(publicKeyIn(path)).toBe(publicKey);
+    expect(readPublicKey(path)).toBe(publicKey);
   });
 
   it("reads the token and key from a creds file of nsc", () => {

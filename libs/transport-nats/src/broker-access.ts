@@ -8,7 +8,7 @@ import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
 import { BrokerAccessError } from "./errors";
 import type { CredentialsFile, NatsTransportOptions } from "./options";
 import { Renewable } from "./renewable";
-import { expiryOfJwt, loginOfJwt } from "./user-jwt";
+import { expiryOfJwt, inboxTokenForJwt } from "./user-jwt";
 import { UserKey } from "./user-key";
 
 /**
@@ -69,7 +69,7 @@ export function brokerAccess(settings: BrokerSettings): BrokerAccess {
   if (mismatches.length > 0) throw new BrokerAccessError("All broker URLs must have the same user and password");
   if (urlLogin.user === "" || urlLogin.user.length > 64)
     throw new BrokerAccessError("The user in a broker's URL must have 1 to 64 characters");
-  return { ...access, ...urlLogin, login: loginOfUser(urlLogin.user) };
+  return { ...access, ...urlLogin, login: inboxTokenForUser(urlLogin.user) };
 }
 
 /** Creates credentials for a new user: the seed for its file, and the public key for the broker. */
@@ -83,17 +83,17 @@ export function newBrokerCredentials(): { readonly seed: string; readonly public
  *
  * @throws {BrokerAccessError}
  */
-export function publicKeyIn(path: string): string {
+export function readPublicKey(path: string): string {
   return parseUserKey(readCredentialsFile(path), path).publicKey;
 }
 
 /** Returns the inbox token for a public key: see {@link BrokerAccess.login}. */
-export function loginOf(publicKey: string): string {
+export function inboxTokenForKey(publicKey: string): string {
   return publicKey.slice(0, LOGIN_CHARACTERS);
 }
 
 /** Returns the inbox token for a user with a password. Characters that can't be part of a subject token are percent-encoded. */
-export function loginOfUser(user: string): string {
+export function inboxTokenForUser(user: string): string {
   return user.replaceAll(/[^A-Za-z0-9_-]/gu, (character) =>
     Buffer.from(character).toString("hex").replaceAll(/../g, "%$&"),
   );
@@ -115,7 +115,7 @@ export type BrokerIdentity =
  *
  * @throws {BrokerAccessError}
  */
-export function identityIn(path: string): BrokerIdentity {
+export function readBrokerIdentity(path: string): BrokerIdentity {
   const content = readCredentialsFile(path);
   const [, user, password = ""] = USER_AND_PASSWORD.exec(content) ?? [];
   if (user !== undefined) return { user, password };
@@ -123,7 +123,7 @@ export function identityIn(path: string): BrokerIdentity {
   const jwt = USER_JWT.exec(content)?.[1];
   return {
     publicKey,
-    ...(jwt !== undefined && { isSigned: true, login: loginOfJwt(jwt, loginOf(publicKey)) }),
+    ...(jwt !== undefined && { isSigned: true, login: inboxTokenForJwt(jwt, inboxTokenForKey(publicKey)) }),
   };
 }
 
@@ -158,11 +158,11 @@ function loadCredentials(givenPath: string): Pick<BrokerAccess, "authenticator" 
 function readSecret(path: string): Secret {
   const content = readCredentialsFile(path);
   const [, user, pass = ""] = USER_AND_PASSWORD.exec(content) ?? [];
-  if (user !== undefined) return { user, pass, login: loginOfUser(user) };
+  if (user !== undefined) return { user, pass, login: inboxTokenForUser(user) };
   const key = parseUserKey(content, path);
   const jwt = USER_JWT.exec(content)?.[1];
-  const keyToken = loginOf(key.publicKey);
-  return { key, jwt, login: jwt === undefined ? keyToken : loginOfJwt(jwt, keyToken) };
+  const keyToken = inboxTokenForKey(key.publicKey);
+  return { key, jwt, login: jwt === undefined ? keyToken : inboxTokenForJwt(jwt, keyToken) };
 }
 
 function toLoginFields(secret: Secret, nonce: string): Auth {

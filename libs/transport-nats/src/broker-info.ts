@@ -1,7 +1,7 @@
 import { splitLogin } from "@quorate/base";
 import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
 import { BrokerClosedError, BrokerUnreachableError } from "./errors";
-import { errorTextOf, leaveAfterHandshake, readBrokerFirstLine } from "./read-greeting";
+import { parseBrokerError, leaveAfterHandshake, readBrokerFirstLine } from "./read-greeting";
 
 /** The INFO that a broker sends before a client logs in. */
 export interface BrokerInfo {
@@ -79,7 +79,7 @@ export async function independentBrokers(
 }
 
 function parseBrokerInfo(line: string): Omit<BrokerInfo, "isHandshakeFirst"> {
-  const refusal = errorTextOf(line);
+  const refusal = parseBrokerError(line);
   if (refusal !== undefined) throw new BrokerClosedError(refusal);
   if (!line.startsWith("INFO ")) throw new Error("it is not a NATS server");
   const info = JSON.parse(line.slice(5)) as Readonly<Record<string, unknown>>;

@@ -7,14 +7,14 @@ import { startTimer } from "@quorate/base";
 import {
   isForServer,
   readCertificates,
-  secureContextOf,
+  createEtcdSecureContext,
   TlsFilesError,
   type CertificateFiles,
   type Certificates,
 } from "@quorate/tls";
 import type { TlsOptions } from "nats";
 import { BrokerAccessError } from "./errors";
-import { errorTextOf, readBrokerFirstLine, type FirstLineOptions } from "./read-greeting";
+import { parseBrokerError, readBrokerFirstLine, type FirstLineOptions } from "./read-greeting";
 import { Renewable } from "./renewable";
 
 /** Files in PEM format. */
@@ -108,7 +108,7 @@ export class BrokerTls {
 
   /** This client's certificate, for a handshake that checks nothing. */
   get ownContext(): SecureContext {
-    return secureContextOf(this.#clientCertificate.newest);
+    return createEtcdSecureContext(this.#clientCertificate.newest);
   }
 
   /** Records that the last attempt to connect has succeeded. */
@@ -156,14 +156,14 @@ export class BrokerTls {
     const lines = await Promise.all(servers.map((server) => readBrokerFirstLine(server, options).catch(() => "")));
     if (options.signal.aborted) return;
     if (lines.some((line) => line.startsWith("INFO "))) this.#isHandshakeFirst = false;
-    else if (lines.some((line) => errorTextOf(line) !== undefined)) this.#isHandshakeFirst = true;
+    else if (lines.some((line) => parseBrokerError(line) !== undefined)) this.#isHandshakeFirst = true;
   }
 
   /** Returns the TLS context for the next attempt. An earlier certificate of this client may be tried again, but a CA that was removed is never trusted again. */
   #nextContext(): SecureContext {
     if (!this.#isHandshakeFirst) this.#plainInfoCount += 1;
     this.#trustedCas.refresh();
-    return secureContextOf({ ...this.#clientCertificate.offer(), ...this.#trustedCas.newest });
+    return createEtcdSecureContext({ ...this.#clientCertificate.offer(), ...this.#trustedCas.newest });
   }
 }
 

@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import type { Msg, NatsConnection, Service, Status } from "nats";
 import { TransportConfigurationError } from "./errors";
 import type { BrokerAddress } from "./options";
@@ -123,7 +123,7 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
     onError: (listener) => {
       const handle = protocol.processError.bind(protocol);
       protocol.processError = (line) => {
-        listener(textOf(line));
+        listener(decodeUtf8(line));
         handle(line);
       };
     },
@@ -253,7 +253,7 @@ interface RawMessage {
 /**
  * Returns the headers as bytes. The library only gives them decoded, by a parser that isn't safe for untrusted input.
  */
-export function headerBytesOf(message: Msg): Uint8Array | undefined {
+export function rawHeaderBlock(message: Msg): Uint8Array | undefined {
   const { msg = message } = message as { readonly msg?: Msg }; // an endpoint of a service gets a wrapped message
   const { _msg, _rdata } = msg as unknown as RawMessage;
   return _msg.hdr > -1 ? _rdata.subarray(0, _msg.hdr) : undefined;

@@ -1,6 +1,6 @@
 import type { LinkMessage, Headers } from "@quorate/transport";
 import { type Msg, headers as newHeaders, type MsgHdrs } from "nats";
-import { headerBytesOf } from "./client-internals";
+import { rawHeaderBlock } from "./client-internals";
 import { readHeaderBlock, type HeaderBlock } from "./header-block";
 
 /** The broker's status for a request without subscribers. */
@@ -38,7 +38,7 @@ export class NatsMessage implements LinkMessage {
 
   #readBlock(): HeaderBlock | undefined {
     if (this.#block !== undefined) return this.#block;
-    const bytes = headerBytesOf(this.message);
+    const bytes = rawHeaderBlock(this.message);
     return bytes === undefined ? undefined : (this.#block = readHeaderBlock(bytes));
   }
 }

@@ -15,7 +15,7 @@ import {
   type NatsTransportOptions,
 } from "./options";
 import { readRefusal } from "./refused-connections";
-import { NoResponseError, tlsErrorOf, withTlsHint, type BrokerTlsError } from "./tls-advice";
+import { NoResponseError, toTlsError, withTlsHint, type BrokerTlsError } from "./tls-advice";
 
 export interface NatsTransportDependencies {
   readonly clock: Clock;
@@ -41,8 +41,8 @@ export const NatsTransport = {
     const { connection, logins } = await dial(options, clock);
     try {
       checkPayloadLimit(options, connection.info?.max_payload ?? 0);
-      if (options.inboxPrefixAt !== undefined)
-        logins.changeInboxPrefix(options.inboxPrefixAt(connection.info));
+      if (options.inboxPrefixFromInfo !== undefined)
+        logins.changeInboxPrefix(options.inboxPrefixFromInfo(connection.info));
       const internals = internalsOf(connection);
       internals.restoreServers(options.servers);
       if (options.first !== undefined) internals.nameServers(options.first);
@@ -134,7 +134,7 @@ export async function dial(
       }
       cause = error;
       if (options.first !== undefined) deadline = 0; // its owner decides when to try again
-      tlsError ??= tlsErrorOf(error);
+      tlsError ??= toTlsError(error);
       void connecting.then((lateConnection) => lateConnection.close()).catch(() => {});
     }
     await pause(reconnectWaitMsOf(options), clock);

@@ -73,7 +73,7 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   /** Called instead of closing the connection when pings stay unanswered. The owner then chooses its broker itself, so a member without a quorum doesn't disconnect it either. */
   readonly onUnresponsive?: (() => void) | undefined;
   /** Returns `inboxPrefix` for a client that can derive it only from the INFO of its first broker. */
-  readonly inboxPrefixAt?: ((info: ServerInfo | undefined) => string) | undefined;
+  readonly inboxPrefixFromInfo?: ((info: ServerInfo | undefined) => string) | undefined;
   /** Called with the INFO of each broker, before any message is sent there. Must not throw. */
   readonly onBroker?: (info: ServerInfo) => void;
   /** Called synchronously by the connection. Must not throw. */

@@ -60,7 +60,7 @@ export async function readBrokerFirstLine(
 }
 
 /** Returns the text of a line with an error of the broker, and `undefined` for other lines. */
-export function errorTextOf(line: string): string | undefined {
+export function parseBrokerError(line: string): string | undefined {
   return /^-ERR '(.+)'$/.exec(line)?.[1];
 }
 

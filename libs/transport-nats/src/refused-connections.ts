@@ -3,7 +3,7 @@ import type { Clock } from "@quorate/base";
 import { DebugEvents, Events, type Status } from "nats";
 import type { BrokerTls } from "./broker-tls";
 import type { ClientInternals } from "./client-internals";
-import { errorTextOf, readBrokerFirstLine } from "./read-greeting";
+import { parseBrokerError, readBrokerFirstLine } from "./read-greeting";
 
 const REFUSAL_MS = 250;
 /** The shortest time between two queries of the same broker, which logs each connection that it refuses. */
@@ -12,7 +12,7 @@ const QUERY_INTERVAL_MS = 1000;
 /** Returns the error of a broker that takes no more connections. An account's limit shows only after a login, so this doesn't find it. */
 export async function readRefusal(server: string): Promise<string | undefined> {
   const options = { timeoutMs: REFUSAL_MS, signal: new AbortController().signal, skipsInfo: true };
-  return errorTextOf(await readBrokerFirstLine(server, options).catch(() => ""));
+  return parseBrokerError(await readBrokerFirstLine(server, options).catch(() => ""));
 }
 
 /** Asks a broker for its reason when it has answered an attempt to reconnect, and the attempt has then failed without one. */

@@ -1,4 +1,4 @@
-import { randomInteger, seededPrng, textOf, utf8 } from "@quorate/base";
+import { randomInteger, seededPrng, decodeUtf8, utf8 } from "@quorate/base";
 import { Parser, type ParserEvent } from "nats/lib/nats-base-client/internal_mod";
 import { reserveSplitPayloads } from "./split-payload";
 
@@ -30,7 +30,7 @@ describe("reserveSplitPayloads", () => {
         push: ({ msg, data }: ParserEvent) => {
           if (msg === undefined) return seen.push("ping");
           expect(Buffer.compare(data!, payload(PAYLOAD_BYTES[msg.sid]!, msg.sid))).toBe(0);
-          return seen.push(`${textOf(msg.subject)} ${textOf(msg.reply!)}`);
+          return seen.push(`${decodeUtf8(msg.subject)} ${decodeUtf8(msg.reply!)}`);
         },
       });
       reserveSplitPayloads(parser as unknown as Parameters<typeof reserveSplitPayloads>[0]);

@@ -11,7 +11,7 @@ export class BrokerTlsError extends Error {
 }
 
 /** Explains the failure of an attempt to connect. @returns `undefined` if TLS isn't known to be the reason. */
-export function tlsErrorOf(cause: unknown): BrokerTlsError | undefined {
+export function toTlsError(cause: unknown): BrokerTlsError | undefined {
   const { code, message } = cause as { readonly code?: unknown; readonly message?: unknown };
   const advice = adviceFor(typeof code === "string" ? code : "", message);
   return advice === undefined ? undefined : new BrokerTlsError(advice, { cause });

@@ -1,4 +1,4 @@
-import { loginOfJwt } from "./user-jwt";
+import { inboxTokenForJwt } from "./user-jwt";
 
 const allowing = (...allow: unknown[]): object => ({ sub: { allow } });
 
@@ -12,5 +12,5 @@ it.each([
   ["a wider permission too", allowing("quorate.c.inbox.billing.>", "quorate.>"), "KEY"],
   ["claims of wrong types", { tags: 1, ...allowing(null) }, "KEY"],
 ])("the inbox of a JWT with %s", (_, nats, login) => {
-  expect(loginOfJwt(`a.${Buffer.from(JSON.stringify({ nats })).toString("base64url")}.b`, "KEY")).toBe(login);
+  expect(inboxTokenForJwt(`a.${Buffer.from(JSON.stringify({ nats })).toString("base64url")}.b`, "KEY")).toBe(login);
 });

@@ -13,7 +13,7 @@ interface UserClaims {
  *
  * @param keyToken The token that is derived from the user's key. Without a tag it is kept wherever the permissions allow it, because exports may name it.
  */
-export function loginOfJwt(jwt: string, keyToken: string): string {
+export function inboxTokenForJwt(jwt: string, keyToken: string): string {
   const { nats } = decodeClaims(jwt);
   const [tagged] = stringItems(nats?.tags).flatMap((tag) => INBOX_TAG.exec(tag)?.[1] ?? []);
   if (tagged !== undefined) return tagged;

@@ -13,7 +13,7 @@ const FRAME_BYTES = "NATS/1.0\r\n\r\n".length;
 const LINE_BYTES = ": \r\n".length;
 
 /** Returns the size of the headers in a NATS message. The broker counts them as part of the message. */
-export function headerBytesOf(headers: Headers | undefined): number {
+export function encodedHeaderSize(headers: Headers | undefined): number {
   if (headers === undefined) return 0;
   return Object.entries(headers).reduce(
     (bytes, [name, value]) => bytes + Buffer.byteLength(name) + Buffer.byteLength(value) + LINE_BYTES,

@@ -1,7 +1,7 @@
 export * from "./broker-link";
 export { DirectConnections } from "./direct/direct-connections";
 export type { DirectLinkOptions } from "./direct/direct-link";
-export { isProof, proofOf } from "./direct/greeting";
+export { isProof, createProof } from "./direct/greeting";
 export type * from "./direct/peer-channels";
 export * from "./errors";
 export * from "./core/fragment";

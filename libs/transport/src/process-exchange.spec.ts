@@ -3,7 +3,7 @@ import {
   seededPrng,
   systemClock,
   systemScheduler,
-  textOf,
+  decodeUtf8,
   utf8,
   VirtualTime,
 } from "@quorate/base";
@@ -42,8 +42,8 @@ describe("ProcessExchange", () => {
   function respond(transport: Transport, subject: string): string[] {
     const heard: string[] = [];
     transport.subscribe(subject, ({ payload, reply, headers }) => {
-      heard.push(textOf(payload));
-      transport.publish(reply!, utf8(`answer to ${textOf(payload)}`), headers && { headers });
+      heard.push(decodeUtf8(payload));
+      transport.publish(reply!, utf8(`answer to ${decodeUtf8(payload)}`), headers && { headers });
     });
     return heard;
   }
@@ -51,7 +51,7 @@ describe("ProcessExchange", () => {
   function ask({ time }: TestProcess, transport: Transport, subject: string, payload: Uint8Array): string {
     const results: string[] = [];
     transport.request(subject, payload, { timeoutMs: 50 }, (result: RequestResult) =>
-      results.push(result.kind === "answer" ? textOf(result.payload) : result.kind),
+      results.push(result.kind === "answer" ? decodeUtf8(result.payload) : result.kind),
     );
     expect(results).toEqual([]);
     time.advance(100);
@@ -82,11 +82,11 @@ describe("ProcessExchange", () => {
       const kind = new ParcelKind(encode);
       const heard: unknown[] = [];
       place.node.subscribe("own.x", (request) => {
-        heard.push(kind.valueIn(request) ?? textOf(request.payload));
+        heard.push(kind.unpack(request) ?? decodeUtf8(request.payload));
         publishPayload(place.node, request.reply!, kind.pack({ count: 2 }));
       });
       requestPayload(place[sender], "own.x", kind.pack({ count: 1 }), { timeoutMs: 50 }, (result) =>
-        heard.push(result.kind === "answer" && (kind.valueIn(result) ?? textOf(result.payload))),
+        heard.push(result.kind === "answer" && (kind.unpack(result) ?? decodeUtf8(result.payload))),
       );
       place.time.advance(100);
       expect(heard).toEqual(expected);
@@ -115,7 +115,7 @@ describe("ProcessExchange", () => {
   it("delivers each message once, in order, with its content at the time of sending", () => {
     const { time, node, gateway } = start();
     const heard: string[] = [];
-    node.subscribe("own.x", ({ payload }) => heard.push(textOf(payload)));
+    node.subscribe("own.x", ({ payload }) => heard.push(decodeUtf8(payload)));
     const payload = utf8("0");
     for (let at = 0; at < 10; at += 1) {
       payload.set(utf8(`${at}`));
@@ -136,14 +136,14 @@ describe("ProcessExchange", () => {
     payload.fill(0);
     time.advance(10);
     expect(heard[0]).toBe(payload);
-    expect(textOf(heard[1]!)).toBe("x".repeat(5000));
+    expect(decodeUtf8(heard[1]!)).toBe("x".repeat(5000));
   });
 
   it("reports that there are no responders once a subscription has ended", () => {
     const place = start();
     const { time, node, gateway } = place;
     const heard: string[] = [];
-    const subscription = node.subscribe("own.x", ({ payload }) => heard.push(textOf(payload)));
+    const subscription = node.subscribe("own.x", ({ payload }) => heard.push(decodeUtf8(payload)));
     gateway.publish("own.x", utf8("on its way"));
     subscription.unsubscribe();
     time.advance(10);

@@ -1,4 +1,4 @@
-import { copyOf, EMPTY_BYTES, type Parcel, type Scheduler } from "@quorate/base";
+import { copyBytes, EMPTY_BYTES, type Parcel, type Scheduler } from "@quorate/base";
 import {
   type BrokerLink,
   type LinkMessage,
@@ -119,7 +119,7 @@ class ColocatedLink extends LinkLayer implements BrokerLink {
     if (!this.link.connected) return false;
     const receiver = this.exchange.find(subject);
     if (receiver === undefined) return this.link.send(subject, payload, reply, headers);
-    const stablePayload = lasting ? payload : copyOf(payload);
+    const stablePayload = lasting ? payload : copyBytes(payload);
     this.exchange.deliver(receiver, {
       subject,
       payload: stablePayload,

@@ -1,4 +1,4 @@
-import { copyOf, type ByteArena, type ByteSource, type Parcel } from "@quorate/base";
+import { copyBytes, type ByteArena, type ByteSource, type Parcel } from "@quorate/base";
 
 /**
  * A connection to a message broker: best-effort publish, plain and queue subscriptions, request and reply. Nothing is
@@ -248,7 +248,7 @@ export function lastingPayload(
   { payload, isLasting = false }: Pick<InboundMessage, "payload" | "isLasting">,
   arena?: ByteArena,
 ): Uint8Array {
-  return isLasting ? payload : (arena?.copy(payload) ?? copyOf(payload));
+  return isLasting ? payload : (arena?.copy(payload) ?? copyBytes(payload));
 }
 
 /** Sends a request. Resolves with a copy of the response's payload, or with `undefined` if no response comes. */
@@ -260,7 +260,7 @@ export function requestOnce(
 ): Promise<Uint8Array | undefined> {
   return new Promise((resolve) => {
     transport.request(subject, payload, { timeoutMs }, (result) =>
-      resolve(result.kind === "answer" ? copyOf(result.payload) : undefined),
+      resolve(result.kind === "answer" ? copyBytes(result.payload) : undefined),
     );
   });
 }

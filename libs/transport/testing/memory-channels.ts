@@ -1,4 +1,4 @@
-import { copyOf, randomChance, randomInteger, type Clock, type Prng, type Scheduler } from "@quorate/base";
+import { copyBytes, randomChance, randomInteger, type Clock, type Prng, type Scheduler } from "@quorate/base";
 import type { LinkReceiver } from "../src/broker-link";
 import type { Headers } from "../src/transport";
 import type { ChannelSecret, PeerChannel, PeerChannels } from "../src/direct/peer-channels";
@@ -101,7 +101,7 @@ class MemoryChannel implements PeerChannel {
       this.close();
       return this.dependencies.scheduler.post(() => this.#end());
     }
-    const copy = copyOf(payload);
+    const copy = copyBytes(payload);
     this.#transmit((to) => {
       poisonedBuffer.lend(copy, (view) => to.#receive({ subject, payload: view, reply, headers, noResponders: false }));
     });

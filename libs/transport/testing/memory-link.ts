@@ -1,4 +1,4 @@
-import { copyOf, type Clock, type Scheduler } from "@quorate/base";
+import { copyBytes, type Clock, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkReceiver, LinkServiceDefinition, LinkServiceHandle } from "../src/broker-link";
 import { NotConnectedError, TransportClosedError } from "../src/errors";
 import type { Headers, Subscription, TransportStatus } from "../src/transport";
@@ -85,7 +85,7 @@ export class MemoryLink implements BrokerLink {
     headers: Headers | undefined,
   ): boolean {
     if (!this.connected) return false;
-    this.broker.route(this, { subject, payload: copyOf(payload), reply, headers });
+    this.broker.route(this, { subject, payload: copyBytes(payload), reply, headers });
     return true;
   }
 

@@ -1,4 +1,4 @@
-import { seededPrng, systemClock, systemScheduler, textOf, utf8, VirtualTime } from "@quorate/base";
+import { seededPrng, systemClock, systemScheduler, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { MemoryNetwork, type MemoryNetworkOptions } from "./memory-network";
 import type { RequestResult } from "../src/transport";
 import { transportContract } from "./transport.contract";
@@ -29,7 +29,7 @@ describe("MemoryNetwork", () => {
     const { time, network } = start(options, seed);
     const [a, b] = [network.connect("a"), network.connect("b")];
     const arrived: { readonly text: string; readonly at: number }[] = [];
-    b.subscribe("x", ({ payload }) => arrived.push({ text: textOf(payload), at: time.now() }));
+    b.subscribe("x", ({ payload }) => arrived.push({ text: decodeUtf8(payload), at: time.now() }));
     for (let at = 1; at <= count; at += 1) a.publish("x", utf8(`${at}`));
     time.advance(1000);
     return arrived;
@@ -108,7 +108,7 @@ describe("MemoryNetwork", () => {
     const [a, b] = [network.connect("a"), network.connect("b")];
     const arrived: string[] = [];
     for (const transport of [a, b])
-      transport.subscribe("x.*", ({ payload }) => arrived.push(textOf(payload)));
+      transport.subscribe("x.*", ({ payload }) => arrived.push(decodeUtf8(payload)));
     const both = (): string[] => {
       arrived.length = 0;
       a.publish("x.b", utf8("a"));
@@ -156,7 +156,7 @@ describe("MemoryNetwork", () => {
     const arrived: string[] = [];
     const statuses: string[] = [];
     const results: RequestResult[] = [];
-    b.subscribe("x", ({ payload }) => arrived.push(textOf(payload)));
+    b.subscribe("x", ({ payload }) => arrived.push(decodeUtf8(payload)));
     b.onStatus((status) => statuses.push(status));
     b.subscribe("y", () => {});
     b.request("y", utf8("?"), { timeoutMs: 1000 }, (result) => results.push(result));
@@ -192,7 +192,7 @@ describe("MemoryNetwork", () => {
     expect(heard).toEqual([]);
     expect([b.status, b.publish("y", utf8("no"))]).toEqual(["closed", false]);
     const reborn = network.connect("b");
-    reborn.subscribe("x", ({ payload }) => heard.push(textOf(payload)));
+    reborn.subscribe("x", ({ payload }) => heard.push(decodeUtf8(payload)));
     a.publish("x", utf8("hello again"));
     time.advance(0);
     expect(heard).toEqual(["hello again"]);
@@ -203,7 +203,7 @@ describe("MemoryNetwork", () => {
     const [a, b] = [network.connect("a"), network.connect("b")];
     const arrived: [string, number][] = [];
     for (const transport of [a, b])
-      transport.subscribe("x.*", ({ payload }) => arrived.push([textOf(payload), time.now()]));
+      transport.subscribe("x.*", ({ payload }) => arrived.push([decodeUtf8(payload), time.now()]));
     network.faults.clogOneWay("a", "b", 3000);
     a.publish("x.1", utf8("1"));
     time.advance(1000);
@@ -227,7 +227,7 @@ describe("MemoryNetwork", () => {
     const arrived: string[] = [];
     const results: RequestResult[] = [];
     time.advance(500);
-    b.subscribe("x", ({ payload }) => arrived.push(textOf(payload)));
+    b.subscribe("x", ({ payload }) => arrived.push(decodeUtf8(payload)));
     a.publish("x", utf8("too early"));
     a.request("x", utf8("?"), { timeoutMs: 1000 }, (result) => results.push(result));
     time.advance(100);
@@ -252,7 +252,7 @@ describe("MemoryNetwork", () => {
       const { time, network } = start({ faults: { delayMs: { min: 10, max: 10 }, outliveChance } });
       const [a, b] = [network.connect("a"), network.connect("b")];
       const arrived: string[] = [];
-      b.subscribe("x", ({ payload }) => arrived.push(textOf(payload)));
+      b.subscribe("x", ({ payload }) => arrived.push(decodeUtf8(payload)));
       a.publish("x", utf8("reached"));
       time.advance(6);
       a.publish("x", utf8("still in the sender's buffer"));
@@ -271,7 +271,7 @@ describe("MemoryNetwork", () => {
     for (const text of ["1", "2", "3", "4"]) a.publish("x", utf8(text));
     time.advance(1000);
     network.crash("b");
-    network.connect("b").subscribe("x", ({ payload }) => arrived.push(textOf(payload)));
+    network.connect("b").subscribe("x", ({ payload }) => arrived.push(decodeUtf8(payload)));
     expect(network.replay(0.5, 10)).toBe(2);
     expect(network.replay(0, 1)).toBe(1);
     time.advance(1);
@@ -282,7 +282,7 @@ describe("MemoryNetwork", () => {
     const { time, network } = start({ sentKept: 10 });
     const [a, b] = [network.connect("a"), network.connect("b")];
     const arrived: number[] = [];
-    b.subscribe("x", ({ payload }) => arrived.push(Number(textOf(payload))));
+    b.subscribe("x", ({ payload }) => arrived.push(Number(decodeUtf8(payload))));
     for (let at = 0; at < 1000; at += 1) a.publish("x", utf8(`${at}`));
     time.advance(1);
     arrived.length = 0;

@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { TransportClosedError } from "../src/errors";
 import type { InboundMessage, RequestOptions, RequestResult, Transport } from "../src/transport";
 
@@ -169,7 +169,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
       it("returns to each request its own response", async () => {
         const [receiver, sender] = await pair();
         receiver.subscribe(subject, (message) =>
-          receiver.publish(message.reply!, utf8(`re ${textOf(message.payload)}`)),
+          receiver.publish(message.reply!, utf8(`re ${decodeUtf8(message.payload)}`)),
         );
         await receiver.flush();
         const requests = Array.from({ length: 200 }, (_, index) => `${index}`);
@@ -384,8 +384,8 @@ function service(transport: Transport, subject: string, instance: string) {
     description: "answers",
     queue: "instances",
     endpoints: [
-      endpoint("echo", ({ payload }) => textOf(payload)),
-      endpoint("shout", ({ payload }) => textOf(payload)),
+      endpoint("echo", ({ payload }) => decodeUtf8(payload)),
+      endpoint("shout", ({ payload }) => decodeUtf8(payload)),
       endpoint("size", ({ payload }) => `${payload.length}`),
     ],
   };
@@ -404,7 +404,7 @@ class Inbox {
 
   add(label: string, text?: string): (message: InboundMessage) => void {
     return ({ payload }) => {
-      this.texts.push(text ?? textOf(payload));
+      this.texts.push(text ?? decodeUtf8(payload));
       this.lines.push(`${label} ${this.texts.at(-1)}`);
       if (this.lines.length >= this.#awaitedCount) this.#reached();
     };

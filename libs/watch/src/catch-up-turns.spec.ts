@@ -67,7 +67,7 @@ describe("a stream with many watchers", () => {
       }
     };
     consume();
-    const collected = jest.spyOn(Watcher.prototype, "bytesOf");
+    const collected = jest.spyOn(Watcher.prototype, "encodedEvent");
     bench.readHistory(LOG, 1000);
     expect(collected.mock.calls.length).toBeLessThan(10_000); // of 95,050
     collected.mockRestore();

@@ -40,7 +40,7 @@ export class DeliveryQueue {
 
   push(item: WatchItem): void {
     this.#items.push(item);
-    this.#itemBytes += weightOf(item);
+    this.#itemBytes += itemSize(item);
   }
 
   /** Takes all items pushed since the last call as one delivery. */
@@ -71,7 +71,7 @@ const ITEM_BYTES = 32;
 const WATCHER_BYTES = 4;
 
 /** Returns how many bytes of its stream's flow-control window an item uses. */
-export function weightOf(item: WatchItem): number {
+export function itemSize(item: WatchItem): number {
   if (item.kind !== "events") return ITEM_BYTES;
   let bytes = ITEM_BYTES + item.watchers.length * WATCHER_BYTES;
   for (const event of item.events) bytes += event.length + 4;

@@ -9,5 +9,5 @@ export {
 } from "./watch-hub";
 export { WatchSubscriber, type Control, type Received, type SeenRevision } from "./watch-subscriber";
 export { PackedRange } from "./packed-range";
-export { hubBytesOf } from "./watcher";
-export { weightOf } from "./delivery-queue";
+export { estimateWatcherBytes } from "./watcher";
+export { itemSize } from "./delivery-queue";

@@ -27,7 +27,7 @@ export class MatchedWatchers {
     else {
       // All streams get the same list, so that a gateway can encode their response once.
       const [first] = groups.values();
-      const events = first?.events ?? [watcher.bytesOf(this.event)];
+      const events = first?.events ?? [watcher.encodedEvent(this.event)];
       groups.set(stream, { stream, watchers: [watcher.number], events });
     }
   };

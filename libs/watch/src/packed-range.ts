@@ -1,4 +1,4 @@
-import { binaryString, bytesOfBinaryString } from "@quorate/base";
+import { binaryString, binaryStringToBytes } from "@quorate/base";
 import { NO_END, type KeyRange } from "@quorate/mvcc";
 
 /**
@@ -18,11 +18,11 @@ export class PackedRange implements KeyRange {
   }
 
   get key(): Uint8Array {
-    return bytesOfBinaryString(this.from);
+    return binaryStringToBytes(this.from);
   }
 
   get rangeEnd(): Uint8Array | undefined {
-    return this.end === undefined ? undefined : bytesOfBinaryString(this.end);
+    return this.end === undefined ? undefined : binaryStringToBytes(this.end);
   }
 
   /** The excluded end, also of a single key and of a range without an end. It is only for comparisons. */

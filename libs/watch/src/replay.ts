@@ -17,7 +17,7 @@ export class ReplayGroup {
 
   constructor(
     readonly watchers: Watcher[],
-    readonly ofStream: StreamGroups,
+    readonly streamGroups: StreamGroups,
   ) {}
 
   get first(): Watcher {
@@ -64,7 +64,7 @@ export function replay(
   const takePart = (group: ReplayGroup): Part => {
     const part = group.part!;
     group.part = undefined;
-    group.ofStream.bytes -= part.bytes;
+    group.streamGroups.bytes -= part.bytes;
     return part;
   };
   const stop = (group: ReplayGroup): void => {
@@ -96,9 +96,9 @@ export function replay(
       index.visit(event.key, (group) => {
         if (!group.first.wants(event)) return;
         group.part ??= new Part(revision);
-        const bytes = group.first.bytesOf(event);
+        const bytes = group.first.encodedEvent(event);
         group.part.add(revision, bytes);
-        const { ofStream: streamGroups } = group;
+        const { streamGroups } = group;
         streamGroups.bytes += bytes.length;
         if (postpone !== undefined && streamGroups.groups.size > 1) {
           const { room: freeBytes } = group.first.stream.queue;

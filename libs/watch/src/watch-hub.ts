@@ -46,7 +46,7 @@ import type {
   WatcherNumber,
   WatchEvent,
 } from "./types";
-import { hubBytesOf, HubStream, Watcher } from "./watcher";
+import { estimateWatcherBytes, HubStream, Watcher } from "./watcher";
 import { WatcherIndex } from "./watcher-index";
 
 export interface WatchHubOptions {
@@ -191,7 +191,7 @@ export class WatchHub {
   }
 
   /** The number of commands that the stream has carried out. */
-  commandsOf(id: StreamId): number {
+  commandCountOf(id: StreamId): number {
     return this.#streams.get(id)?.commands ?? 0;
   }
 
@@ -356,7 +356,7 @@ export class WatchHub {
     this.#catchUp();
     if (this.#lagging.size === 0) return undefined;
     const waiting = [...this.#servableWatchers(this.#lagging)].filter(
-      (watcher) => !this.#isInWindow(watcher) && (watcher.stream.inParts ?? watcher) === watcher,
+      (watcher) => !this.#isInWindow(watcher) && (watcher.stream.partialWatcher ?? watcher) === watcher,
     );
     const chosen = this.#historyScheduler.choose(waiting);
     if (chosen === undefined) return undefined;
@@ -447,9 +447,9 @@ export class WatchHub {
     const next = command.next > 0 ? command.next : ((currentRevision + 1) as Revision);
     const watcher = new Watcher(stream, command.watcher, specs, seen, next, nextSub);
     stream.watchers.set(command.watcher, watcher);
-    for (const range of watcher.requested) this.#trackMemory(stream, hubBytesOf(range));
+    for (const range of watcher.requested) this.#trackMemory(stream, estimateWatcherBytes(range));
     if (spec.prevKv) this.#prevKvWatchers.add(watcher);
-    if (watcher.sub > 0) stream.inParts = watcher;
+    if (watcher.sub > 0) stream.partialWatcher = watcher;
     const sub = nextSub === undefined ? {} : { nextSub };
     this.#push(stream, { kind: "created", watcher: command.watcher, next, ...sub, revision: currentRevision });
     if (next > currentRevision) return this.#synced.addAll(watcher.ranges, watcher);
@@ -515,14 +515,14 @@ export class WatchHub {
 
   #match(event: WatchEvent, matches: Map<Watcher, Uint8Array[]>, watchersToGroup: Watcher[]): void {
     this.#synced.visit(event.key, (watcher) => {
-      if (watcher.matchedAt === event.main || !watcher.wants(event)) return;
+      if (watcher.lastMatchedRevision === event.main || !watcher.wants(event)) return;
       if (watcher.stream.watchers.size > GROUPING_THRESHOLD) {
-        watcher.matchedAt = event.main;
+        watcher.lastMatchedRevision = event.main;
         return void watchersToGroup.push(watcher);
       }
       const matched = matches.get(watcher);
-      if (matched === undefined) matches.set(watcher, [watcher.bytesOf(event)]);
-      else matched.push(watcher.bytesOf(event));
+      if (matched === undefined) matches.set(watcher, [watcher.encodedEvent(event)]);
+      else matched.push(watcher.encodedEvent(event));
     });
   }
 
@@ -592,7 +592,7 @@ export class WatchHub {
     );
     for (const group of served) {
       // The last part has no event for this watcher, but it got earlier parts, so it must learn that the revision is complete.
-      const isIncomplete = group.first.stream.inParts === group.first;
+      const isIncomplete = group.first.stream.partialWatcher === group.first;
       if (isIncomplete && next.sub === 0 && !this.#sendRevisionPart(group, [], next)) continue;
       for (const watcher of group.watchers) {
         if (watcher.stream.watchers.get(watcher.number) !== watcher) continue; // it has ended
@@ -611,10 +611,10 @@ export class WatchHub {
     const { main, sub } = next;
     if (stream.queue.isFull) return false;
     if (sub > 0) {
-      if (stream.inParts !== undefined && stream.inParts !== first) return false;
-      stream.inParts = first;
+      if (stream.partialWatcher !== undefined && stream.partialWatcher !== first) return false;
+      stream.partialWatcher = first;
       watchers.length = 1; // the others are served later
-    } else if (stream.inParts === first) stream.inParts = undefined;
+    } else if (stream.partialWatcher === first) stream.partialWatcher = undefined;
     const item = {
       kind: "events",
       watchers: watchers.map(({ number }) => number),
@@ -740,9 +740,9 @@ export class WatchHub {
     else this.#removeUnsynced(watcher);
     const { stream, number } = watcher;
     if (stream.watchers.delete(number))
-      for (const range of watcher.requested) this.#trackMemory(stream, -hubBytesOf(range));
+      for (const range of watcher.requested) this.#trackMemory(stream, -estimateWatcherBytes(range));
     this.#prevKvWatchers.delete(watcher);
-    if (stream.inParts === watcher) stream.inParts = undefined;
+    if (stream.partialWatcher === watcher) stream.partialWatcher = undefined;
     stream.joiner?.forget(number);
   }
 

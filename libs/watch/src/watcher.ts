@@ -13,7 +13,7 @@ import type {
 } from "./types";
 
 /** Estimates the memory that a watcher uses in the hub. Its keys are stored three times: in its range, in `specText`, and in the message that created it. */
-export function hubBytesOf(range: KeyRange): number {
+export function estimateWatcherBytes(range: KeyRange): number {
   const keyBytes =
     range instanceof PackedRange ? range.keyBytes : range.key.length + (range.rangeEnd?.length ?? 0);
   return 512 + 3 * keyBytes;
@@ -26,7 +26,7 @@ export class HubStream {
   readonly unsynced = new Set<Watcher>();
   readonly queue: DeliveryQueue;
   /** The watcher that has received some parts of a revision but not all. No other watcher of the stream gets parts meanwhile. */
-  inParts: Watcher | undefined;
+  partialWatcher: Watcher | undefined;
   /** Set if the subscriber accepts only complete revisions. */
   readonly joiner: PartJoiner | undefined;
   /** The number of the last command carried out. */
@@ -67,7 +67,7 @@ export class Watcher {
   /** True if the watcher is unsynced only because the feed had a gap, or a batch that was too large. A compaction then ends it only if no node has retained its events. */
   wasSynced = false;
   /** The last revision with several events that this watcher has matched. */
-  matchedAt = 0;
+  lastMatchedRevision = 0;
   #specText: string | undefined;
   /** The spec of the first range. A gateway in the same process shares this object. */
   readonly spec: WatcherSpec & { readonly range: PackedRange };
@@ -140,7 +140,7 @@ export class Watcher {
     return event.main >= this.#next && !(event.kind === "put" ? this.spec.noPut : this.spec.noDelete);
   }
 
-  bytesOf(event: WatchEvent): Uint8Array {
+  encodedEvent(event: WatchEvent): Uint8Array {
     return this.spec.prevKv ? event.bytes : event.bytes.subarray(0, event.headBytes);
   }
 }

@@ -1,7 +1,7 @@
-import { problemsOf, verdictOf, type Overview } from "@quorate/inspection";
+import { findProblems, summarizeHealth, type Overview } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { conditionOf, outageOf, type Condition } from "./condition";
+import { describeCondition, detectOutage, type Condition } from "./condition";
 import { WithDecoder } from "./decoder/with-decoder";
 import { readOverview } from "./gateway/cluster";
 import { session } from "./gateway/requests";
@@ -11,7 +11,7 @@ import { RightsContext, useRightsSource } from "./parts/access";
 import { iconUrl, Sign } from "./parts/sign";
 import { Age } from "./parts/times";
 import { useRoute } from "./place";
-import { chosenOf, linkTo } from "./values/place-text";
+import { choiceOrFirst, linkTo } from "./values/place-text";
 import { ClusterView } from "./views/cluster-view";
 import { KeysView } from "./views/keys-view";
 import { KubernetesView } from "./views/kubernetes-view";
@@ -47,11 +47,11 @@ const OVERVIEW = polled(readOverview, { everyMs: 500, hiddenEveryMs: 15_000, nee
 export function App(): VNode {
   const overview = useLive(OVERVIEW, []);
   const needsLogin = useObserved(session.needsLogin);
-  const outage = outageOf(overview);
+  const outage = detectOutage(overview);
   const healthyAt = useRef(0);
   if (outage === undefined) healthyAt.current = overview.currentAt ?? 0;
   const name = overview.value?.cluster ?? location.host;
-  const condition: Condition = needsLogin ? { tone: "unknown", title: "Log in" } : conditionOf(overview);
+  const condition: Condition = needsLogin ? { tone: "unknown", title: "Log in" } : describeCondition(overview);
   useTabTitle(name, condition);
   return (
     <OutageContext.Provider value={outage && { ...outage, since: healthyAt.current }}>
@@ -73,7 +73,7 @@ function Layout({
   readonly condition: Condition;
   readonly overview: Live<Overview>;
 }): VNode {
-  const view = chosenOf(Object.keys(VIEWS), useRoute().view);
+  const view = choiceOrFirst(Object.keys(VIEWS), useRoute().view);
   const [, View] = VIEWS[view]!;
   const [isEditing, setEditing] = useState(false);
   const rights = useRightsSource();
@@ -105,7 +105,7 @@ function Layout({
       </header>
       <main class={overview.error && "stale"}>
         <HealthBanner {...overview} />
-        {session.isOnlyForHealth && (
+        {session.isHealthOnly && (
           <p>
             You logged in without a leader, so you see only members and timeline. Once there is one,{" "}
             <button onClick={() => session.needsLogin.set(true)}>log in again</button>
@@ -136,10 +136,10 @@ function useTabTitle(name: string, { tone, title }: Condition): void {
 
 function HealthBanner({ value, error, currentAt }: Live<Overview>): VNode {
   if (error === undefined) {
-    const text = value ? verdictOf(value).text : "Asking the members…";
-    const problemCount = value ? problemsOf(value).length : 0;
+    const text = value ? summarizeHealth(value).text : "Asking the members…";
+    const problemCount = value ? findProblems(value).length : 0;
     return (
-      <p role="status" class={`verdict ${conditionOf({ value }).tone}`}>
+      <p role="status" class={`verdict ${describeCondition({ value }).tone}`}>
         {text}{" "}
         {problemCount > 0 && (
           <a href={linkTo({ view: "cluster" })}>

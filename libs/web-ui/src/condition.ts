@@ -1,4 +1,4 @@
-import { problemsOf, situationOf, verdictOf, type Overview } from "@quorate/inspection";
+import { findProblems, getRemedyContext, summarizeHealth, type Overview } from "@quorate/inspection";
 import type { Live, Outage } from "./loading";
 
 export type Tone = "ok" | "warning" | "error" | "unknown";
@@ -9,11 +9,11 @@ export interface Condition {
   readonly title: string;
 }
 
-export function conditionOf({ value, error }: Live<Overview>): Condition {
+export function describeCondition({ value, error }: Live<Overview>): Condition {
   if (error !== undefined) return { tone: "error", title: "No answer" };
   if (value === undefined) return { tone: "unknown", title: "Asking…" };
-  const { state } = verdictOf(value);
-  const [worst] = problemsOf(value);
+  const { state } = summarizeHealth(value);
+  const [worst] = findProblems(value);
   if (state === "error") return { tone: "error", title: "Failing" };
   const tone = worst?.state ?? state;
   if (state === "warning") return { tone, title: "At risk" };
@@ -21,10 +21,10 @@ export function conditionOf({ value, error }: Live<Overview>): Condition {
 }
 
 /** Returns the outage that the overview shows, if any. */
-export function outageOf({ value, error }: Live<Overview>): Omit<Outage, "since"> | undefined {
+export function detectOutage({ value, error }: Live<Overview>): Omit<Outage, "since"> | undefined {
   if (error !== undefined) return { lacks: "gateway", error };
   if (value === undefined) return undefined;
-  if (!situationOf(value).hasLeader) {
+  if (!getRemedyContext(value).hasLeader) {
     const symptom = value.isWithoutBroker === true ? "has no broker" : "sees no leader";
     return { lacks: "leader", error: new Error(`this gateway ${symptom}`) };
   }

@@ -59,12 +59,12 @@ export {
 export * from "./peers/snapshot-chunks";
 export * from "./subjects/subjects";
 export * from "./etcd-api/watch-responses";
-export { isHistoryToBlame, reserveBytesOf, type Room } from "./node/room";
+export { isHistoryToBlame, reservedStoreBytes, type Room } from "./node/room";
 export {
   decodeChunkPart,
   encodeChunkPart,
   readingHeaders,
-  readingMsOf,
+  parseReadTimeMs,
   type ChunkPart,
   type PartRange,
 } from "./peers/chunk-parts";

@@ -1,8 +1,8 @@
-import { counterOf, unsignedId, type WireInt64 } from "@quorate/protocol";
+import { toSafeCounter, unsignedId, type WireInt64 } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 
-export function termOf(value: WireInt64 | null | undefined): Term {
-  return counterOf(value, "term") as Term;
+export function termFromWire(value: WireInt64 | null | undefined): Term {
+  return toSafeCounter(value, "term") as Term;
 }
 
 /** Converts a member id. Returns `undefined` for 0, which is never a member id and means "unknown". */

@@ -40,7 +40,7 @@ const THROTTLE_DELAY_MS = 1000;
 
 /** @throws The bucket can't be used now. */
 export async function openS3Store(address: URL, warn?: (text: string) => void): Promise<WitnessStore> {
-  const { S3Bucket, bodyOf } = await loadS3Bucket();
+  const { S3Bucket, bodyWithMd5: bodyOf } = await loadS3Bucket();
   return new S3Store(await (await S3Bucket.locate(address, LIMITS, warn)).open(), bodyOf);
 }
 

@@ -42,7 +42,7 @@ export class WitnessStores implements Disposable {
   }
 
   /** Like {@link use}, for the store of one object. */
-  at<T>(
+  useObject<T>(
     object: string,
     work: (store: WitnessStore, name: string, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
@@ -51,7 +51,7 @@ export class WitnessStores implements Disposable {
   }
 
   delete(object: string): Promise<void> {
-    return this.at(object, (store, name, signal) => store.delete(name, signal));
+    return this.useObject(object, (store, name, signal) => store.delete(name, signal));
   }
 
   [Symbol.dispose](): void {

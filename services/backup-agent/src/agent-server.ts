@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, textOf, utf8 } from "@quorate/base";
+import { EMPTY_BYTES, decodeUtf8, utf8 } from "@quorate/base";
 import { parseTraceContext, QUORATE_VERSION } from "@quorate/telemetry";
 import {
   headerOf,
@@ -130,7 +130,7 @@ function parseRequest(payload: Uint8Array): z.infer<typeof requestSchema> | unde
   if (payload.length > REQUEST_BYTES_MAX) return undefined;
   if (payload.length === 0) return requestSchema.parse({});
   try {
-    return requestSchema.safeParse(JSON.parse(textOf(payload))).data;
+    return requestSchema.safeParse(JSON.parse(decodeUtf8(payload))).data;
   } catch {
     return undefined;
   }

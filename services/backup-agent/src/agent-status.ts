@@ -68,7 +68,7 @@ export type BackupNotice =
   | { readonly kind: "nothing-new"; readonly since: BackupSummary; readonly hasLeader?: false }
   | { readonly kind: "failed"; readonly reason: string };
 
-export function summaryOf(backup: BackupRecord): BackupSummary {
+export function summarizeBackup(backup: BackupRecord): BackupSummary {
   const { id, kind, parent, revision, createdAt, data, keys, encryption } = backup;
   return {
     id,

@@ -10,7 +10,7 @@ import {
 import type { TimelineQuery } from "@quorate/inspection";
 import type { MemberId } from "@quorate/raft";
 import { decodeNodeQuestion } from "@quorate/wire";
-import { manifestOf, storedManifest } from "../../../libs/backup/testing/sample-backups";
+import { sampleManifest, storedManifest } from "../../../libs/backup/testing/sample-backups";
 import { cronSchedule } from "./cron-schedule";
 import { CLUSTER, HASH, type ScriptedCluster, SUBJECTS } from "../testing/scripted-cluster";
 import { MINUTE, NOON, SECOND, TestBed } from "../testing/test-bed";
@@ -31,7 +31,7 @@ async function requestsOfBackup(count: number): Promise<string[]> {
     const createdAt = NOON - (count - at) * 5 * MINUTE;
     const random = at.toString(16).padStart(8, "0");
     const parent = at % 288 === 0 ? undefined : on;
-    on = manifestOf({ createdAt, revision: at + 1, random, ...(parent && { on: parent }) });
+    on = sampleManifest({ createdAt, revision: at + 1, random, ...(parent && { on: parent }) });
     on = { ...on, cluster: CLUSTER };
     await bed.store.write(`${CLUSTER}/${on.id}/manifest`, once(storedManifest(on)));
     await bed.store.write(`${CLUSTER}/${on.id}/data`, once(EMPTY_BYTES));

@@ -29,7 +29,7 @@ import { Verification, type VerificationDependencies } from "./actors/verificati
 
 import { AgentServer } from "./agent-server";
 import { AgentMetrics, type AgentGauges } from "./agent-metrics";
-import { summaryOf, type AgentStatus, type Doubt } from "./agent-status";
+import { summarizeBackup, type AgentStatus, type Doubt } from "./agent-status";
 import { BackupEvents } from "./backup-events";
 import { MemberSource } from "./source/member-source";
 import { SourceError } from "./source/backup-source";
@@ -399,7 +399,7 @@ export class BackupAgent {
       lastVerification: verification,
       histories: cluster && own && { own: own.id, foreign: this.#monitor.foreign.map(({ id }) => id) },
       unusable: unusable.at(-1) && { count: unusable.length, newest: unusable.at(-1)!.id },
-      last: last && summaryOf(last),
+      last: last && summarizeBackup(last),
       next: this.#due.next(),
     };
   }

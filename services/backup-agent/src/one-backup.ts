@@ -13,7 +13,7 @@ import { parseClusterName } from "@quorate/protocol";
 import { NO_TRACER, type Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
-import { BackupRun, noticeOf } from "./actors/backup-run";
+import { BackupRun, toBackupNotice } from "./actors/backup-run";
 import { BackupWriter } from "./actors/backup-writer";
 import { HistoryTracker } from "./actors/history-tracker";
 import { TargetGuard } from "./actors/target-guard";
@@ -80,5 +80,5 @@ export async function makeBackup(
     });
   if (outcome.kind === "made")
     await source.tell(events.made({ ...outcome.manifest, bytes: outcome.manifest.data.bytes }));
-  return noticeOf(outcome);
+  return toBackupNotice(outcome);
 }

@@ -9,7 +9,7 @@ import {
   DeferredBlobStore,
   locateBlobStore,
   s3Expiries,
-  s3FilesIn,
+  s3FilesFromEnv,
 } from "@quorate/backup";
 import { watchCredentials } from "@quorate/credentials";
 import { brokerCheck, instantCheck, PageServer, pageServerOptions, StopNotice } from "@quorate/http-server";
@@ -140,7 +140,7 @@ async function startForCluster(
       ...encryption,
       files: {
         encryptionKeyFile: encryptionKeyFile && resolve(encryptionKeyFile),
-        s3Files: s3FilesIn(process.env),
+        s3Files: s3FilesFromEnv(process.env),
       },
       isUnrelated,
       isContinuous: options.continuous,

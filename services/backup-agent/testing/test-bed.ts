@@ -1,5 +1,5 @@
 import { setImmediate as turn } from "node:timers/promises";
-import { EMPTY_BYTES, pause, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
+import { EMPTY_BYTES, pause, seededPrng, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { BackupRepository, type BlobStore, type Manifest } from "@quorate/backup";
 import { MetricRegistry, SILENT_LOGGER, type Span, type TraceContext, type Tracer } from "@quorate/telemetry";
 import { MemoryBlobStore } from "../../../libs/backup/testing/memory-blob-store";
@@ -49,7 +49,7 @@ export class TestBed {
 
   constructor() {
     this.client.subscribe(SUBJECTS.backupEvent("*"), ({ payload }) => {
-      this.events.push((JSON.parse(textOf(payload)) as { event: string }).event);
+      this.events.push((JSON.parse(decodeUtf8(payload)) as { event: string }).event);
     });
   }
 
@@ -110,7 +110,7 @@ export class TestBed {
   async status(): Promise<AgentStatus | undefined> {
     let status: AgentStatus | undefined;
     this.client.request(SUBJECTS.api("backup", "status"), EMPTY_BYTES, { timeoutMs: 100 }, (result) => {
-      if (result.kind === "answer") status = JSON.parse(textOf(result.payload)) as AgentStatus;
+      if (result.kind === "answer") status = JSON.parse(decodeUtf8(result.payload)) as AgentStatus;
     });
     await this.pass(500);
     return status;
@@ -132,7 +132,7 @@ export class TestBed {
   request(body: object, headers?: Record<string, string>): BackupNotice[] {
     const notices: BackupNotice[] = [];
     this.client.subscribe("_INBOX.x.r.0", ({ payload }) =>
-      notices.push(JSON.parse(textOf(payload)) as BackupNotice),
+      notices.push(JSON.parse(decodeUtf8(payload)) as BackupNotice),
     );
     const request = utf8(JSON.stringify(body));
     this.client.publish(SUBJECTS.api("backup", "now"), request, { reply: "_INBOX.x.r.0", headers });

@@ -1,6 +1,6 @@
 export type { AuditedKey, AuditEntry } from "./middleware/audit/audit-entry";
 export { entryMatcher, type AuditQuery } from "./middleware/audit/audit-query";
-export { entryOf, searchAuditLog, type AuditSearchResult } from "./middleware/audit/audit-search";
+export { parseAuditEntry, searchAuditLog, type AuditSearchResult } from "./middleware/audit/audit-search";
 export type { AuditMessage } from "./middleware/audit/audit-server";
 export { isSelected, selectKey } from "./middleware/audit/key-selection";
 export { openAddresses } from "./monitoring/open-addresses";

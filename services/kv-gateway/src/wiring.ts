@@ -17,7 +17,7 @@ import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import { parseClusterName } from "@quorate/protocol";
 import { GatewayAudit } from "./monitoring/gateway-audit";
 import type { MemberLife } from "./monitoring/health-checks";
-import { homeIdOf, HomeSearch } from "./routing/home-search";
+import { parseHomeMemberId, HomeSearch } from "./routing/home-search";
 import { apiMethods } from "./operations/methods";
 import { unquotedText, type FailureListener } from "./call/request-failure";
 import { Gateway } from "./gateway";
@@ -164,7 +164,7 @@ async function startAudited(
       gateway: randomBytes(8).readBigUInt64BE(),
       nearFanout: environment.nearFanout,
       isLeaderFar: environment.isLeaderFar,
-      homeMember: homeIdOf(options.homeMember),
+      homeMember: parseHomeMemberId(options.homeMember),
     },
     {
       transport,
@@ -314,7 +314,7 @@ async function startServers(options: GatewayProcessOptions, dependencies: Server
     subjects,
     natsMethods(gateway, gateway.login, messageBytesMax, audit?.requests).map((entry) => ({
       ...entry,
-      call: metered(entry.call, meters.ofNats(entry.service, entry.method, entry.rpc)),
+      call: metered(entry.call, meters.createNatsMeter(entry.service, entry.method, entry.rpc)),
     })),
     failed,
     {

@@ -62,7 +62,7 @@ export class Bench {
   }
 
   /** A put that has come over the connection with this address. */
-  putOf(address: string, key: string, value: string): ReturnType<Bench["put"]> {
+  putFrom(address: string, key: string, value: string): ReturnType<Bench["put"]> {
     const put = this.put(key, undefined, utf8(value));
     Object.assign(put.call, { address, key: utf8(key), request: { key: utf8(key), rangeEnd: undefined } });
     return put;

@@ -4,7 +4,7 @@ import type { KeyValueStore } from "@quorate/storage";
 import { chainChunk, encodeSnapshotChunk, encodeSnapshotRows, type ColumnRows } from "@quorate/wire";
 
 /** Returns the rows of a store in sections of at most `rowsMax`. */
-export function sectionsOf(store: KeyValueStore<StateColumn>, rowsMax: number): ColumnRows[] {
+export function splitIntoSections(store: KeyValueStore<StateColumn>, rowsMax: number): ColumnRows[] {
   return FULL_BACKUP_COLUMNS.flatMap((column) => {
     const sections: { column: string; keys: Uint8Array[]; values: Uint8Array[] }[] = [];
     using rows = store.scan(column, EMPTY_BYTES, undefined);
@@ -22,13 +22,13 @@ export function sectionsOf(store: KeyValueStore<StateColumn>, rowsMax: number): 
 }
 
 /** Returns the encoded SnapshotChunks of a transfer. */
-export function chunksOf(
+export function encodeTransferChunks(
   transfer: number,
   store: KeyValueStore<StateColumn>,
   position: StateMachine["position"],
   rowsMax: number,
 ): Uint8Array[] {
-  const sections = sectionsOf(store, rowsMax);
+  const sections = splitIntoSections(store, rowsMax);
   let chain = EMPTY_BYTES;
   const rows = sections.reduce((sum, { keys }) => sum + keys.length, 0);
   return sections.map((section, sequence) => {

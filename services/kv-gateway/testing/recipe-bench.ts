@@ -1,4 +1,4 @@
-import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb, wireId } from "@quorate/protocol";
 import { ScriptedFanout } from "../../../libs/client/testing/scripted-fanout";
 import type { CallOutcome } from "../src/call/routed-call";
@@ -99,8 +99,8 @@ export class RecipeBench {
     const testCall = this.call(this.parts.gateway.kv.range, request, etcdserverpb.RangeResponse);
     const { kvs } = await this.awaitResponse(testCall);
     return kvs.map(({ key, value }) => {
-      const text = textOf(value ?? new Uint8Array(0));
-      return textOf(key ?? new Uint8Array(0)) + (text === "" ? "" : `=${text}`);
+      const text = decodeUtf8(value ?? new Uint8Array(0));
+      return decodeUtf8(key ?? new Uint8Array(0)) + (text === "" ? "" : `=${text}`);
     });
   }
 }

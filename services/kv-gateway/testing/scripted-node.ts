@@ -2,7 +2,7 @@ import { encodeAuth, NO_AUTH } from "@quorate/auth";
 import { etcdserverpb, quorate } from "@quorate/protocol";
 import type { Headers, Transport } from "@quorate/transport";
 import {
-  backlogOf,
+  readBacklogClient,
   decodeCommandBatch,
   decodeLeaseRequest,
   decodeMaintenanceRequest,
@@ -123,7 +123,7 @@ export class ScriptedNode {
       const proposal = { ...request, answerAs, commands, traceparent: headers?.["traceparent"] };
       this.proposals.push(proposal);
       const scripted = this.propose(proposal);
-      this.backlogs.push(backlogOf(headers));
+      this.backlogs.push(readBacklogClient(headers));
       respond(reply, scripted && encodeNodeResponse(scripted), this.proposalHeaders);
     });
     transport.subscribe(subjects.node(member, "read"), ({ payload, reply }) => {

@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import type { KeyValue, LeaseId, Revision } from "@quorate/mvcc";
 import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
 import { ResponseEncoder, type NodeResponse, type Result } from "@quorate/wire";
@@ -29,7 +29,7 @@ export class SlicedStore {
     const request = etcdserverpb.RangeRequest.decode(bytes);
     const limit = saturatingNumber(request.limit);
     const revision = saturatingNumber(request.revision);
-    const from = textOf(request.key);
+    const from = decodeUtf8(request.key);
     const counts = request.countOnly ? " count" : "";
     this.requests.push(
       `${kind}${counts} ${from.replace("\0", "+")} limit=${limit} rev=${revision}${serializable ? " stale" : ""}`,

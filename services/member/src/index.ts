@@ -1,13 +1,13 @@
 export { localNatsUrl, NATS_PORTS } from "./broker/nats-port";
 export { isUsableUrl } from "./broker/peer-keeper";
 export { validityFinding } from "./check/certificates";
-export { planOfGateway, planOfMember, planOfNode, planOfService, type CheckPlan } from "./check/check-plan";
+export { gatewayCheckPlan, memberCheckPlan, nodeCheckPlan, serviceCheckPlan, type CheckPlan } from "./check/check-plan";
 export { checkClocks } from "./check/clocks";
 export { runChecks } from "./check/run-checks";
 export { SHIPPED_VERSIONS, oldProgramAdvice } from "./check/versions";
 export { fenceOffEtcd } from "./folder/etcd-fence";
 export { defaultDirectories, localCredentials, memberLogin, type MemberUser } from "./folder/member-login";
-export { brokerNameOf } from "./joining/broker-names";
+export { parseBrokerName } from "./joining/broker-names";
 export { checkInitialMembers } from "./options/founder-check";
 export { goBoolean, goDurationMs } from "./options/go-values";
 export { parseMemberOptions } from "./options/member-options";

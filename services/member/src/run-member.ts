@@ -1,6 +1,6 @@
 import { asError } from "@quorate/base";
 import { keepMemoryLimit } from "@quorate/memory";
-import { explained, loggerOptionsOf, optionsOfProcess, type Environment } from "@quorate/options";
+import { explained, toLoggerOptions, parseOptionsOrExit, type Environment } from "@quorate/options";
 import { onUnexpectedError } from "@quorate/service";
 import { loadEngine, startExitCode } from "@quorate/raft-node";
 import { startLog, type Logger } from "@quorate/telemetry";
@@ -10,10 +10,10 @@ import { ServiceNotices } from "./status/service-notices";
 
 /** Runs this process as a member. The process ends with the member. */
 export async function runMember(argv: readonly string[], env: Environment): Promise<void> {
-  const parse = (): ParsedMemberOptions => optionsOfProcess(() => parseMemberOptions(argv, env));
+  const parse = (): ParsedMemberOptions => parseOptionsOrExit(() => parseMemberOptions(argv, env));
   const parsed = parse();
   const { logFormat = parsed.options.logger === "zap" ? "json" : undefined } = parsed.options;
-  const logger = startLog(loggerOptionsOf("quorate", { ...parsed.options, logFormat }), parsed.options.dataDir);
+  const logger = startLog(toLoggerOptions("quorate", { ...parsed.options, logFormat }), parsed.options.dataDir);
   keepMemoryLimit(parsed.options.memoryLimit, logger);
   try {
     loadEngine(); // now, because it may have to be compiled, and a signal handler would have to wait for that

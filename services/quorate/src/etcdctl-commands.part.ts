@@ -1,12 +1,12 @@
 import { kvCommands } from "./etcdctl-commands";
-import { programOf } from "./program-of";
+import { buildProgram } from "./program-of";
 import { runProgram } from "./run-program";
 import { explainUsageErrors } from "./usage-errors";
 
 /** Runs one of the commands that scripts call most often, or prints the version. */
 export function runCommandLine(): void {
   runProgram(() => {
-    const program = programOf(kvCommands());
+    const program = buildProgram(kvCommands());
     explainUsageErrors(program);
     return program;
   });

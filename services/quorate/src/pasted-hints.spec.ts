@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import type { ResponseHeader } from "@quorate/client";
 import { renderAddition } from "./admin/members/member-output";
 import { nextSteps } from "./admin/restore/next-steps";
-import { commandFor } from "./connection/hints";
+import { devClusterCommand } from "./connection/hints";
 
 /** Returns the words that a shell makes of a command, from `first` on. */
 function pasted(command: string, first: string): string[] {
@@ -26,7 +26,7 @@ describe("a command in a hint keeps the user's values when it is pasted", () => 
   });
 
   it("for a development cluster", () => {
-    expect(pasted(commandFor("/ann's $data", "dev", "/work"), "--data-dir")).toEqual([
+    expect(pasted(devClusterCommand("/ann's $data", "dev", "/work"), "--data-dir")).toEqual([
       "--data-dir",
       "/ann's $data",
     ]);

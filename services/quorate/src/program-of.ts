@@ -4,7 +4,7 @@ import { addExamples } from "./examples";
 import { checkTextArguments } from "./terminal/word-bytes";
 
 /** Returns the program `quorate` with only these commands. */
-export function programOf(commands: readonly Command[]): Command {
+export function buildProgram(commands: readonly Command[]): Command {
   const program = new Command("quorate")
     .description("Runs Quorate, and reads, writes and administers a cluster.")
     .version(QUORATE_VERSION)

@@ -24,7 +24,7 @@ import { witnessCommand } from "./admin/witness/witness-command";
 import { historyCommand } from "./client/history-command";
 import { devProgram } from "./dev/dev-program";
 import { kvCommands } from "./etcdctl-commands";
-import { programOf } from "./program-of";
+import { buildProgram } from "./program-of";
 import { serviceCommands } from "./service-commands";
 import { explainUsageErrors } from "./usage-errors";
 
@@ -32,7 +32,7 @@ import { explainUsageErrors } from "./usage-errors";
 export function quorateProgram({
   listsServiceFlags = false,
 }: { readonly listsServiceFlags?: boolean } = {}): Command {
-  const program = programOf([
+  const program = buildProgram([
     devProgram(),
     ...serviceCommands(listsServiceFlags),
     initCommand(),

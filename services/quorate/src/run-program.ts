@@ -9,7 +9,7 @@ import { adviceOn, needsLook } from "./connection/error-advice";
 import { diagnoseTimeout } from "./connection/no-answer";
 import { explained, systemReason } from "@quorate/options";
 import { QUORATE_BUILD } from "@quorate/telemetry";
-import { exitCodeOf } from "./terminal/interruption";
+import { signalExitCode } from "./terminal/interruption";
 import { originalArgs } from "./terminal/word-bytes";
 
 const LINGER_MS = 500;
@@ -75,7 +75,7 @@ function mayHoldPassword(arg: string): boolean {
 function exitOnOutputError(error: NodeJS.ErrnoException): void {
   const isHandledByCommand = process.stdout.listenerCount("error") > 1;
   if (isHandledByCommand) return;
-  if (error.code === "EPIPE") process.exit(exitCodeOf("SIGPIPE"));
+  if (error.code === "EPIPE") process.exit(signalExitCode("SIGPIPE"));
   console.error(`Error: Cannot write the output: ${systemReason(error)}.`);
   process.exit(1);
 }

@@ -9,7 +9,7 @@ import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
 import type { EventPosition } from "@quorate/watch";
 import { decodeHistoryResponse, encodeFeedBatch } from "@quorate/wire";
 import { FEED_BYTES_MAX } from "../src/watch-feed/feed-source";
-import { encodeHistory, fitsFeed, withPreviousOf } from "../src/watch-feed/history";
+import { encodeHistory, fitsFeed, withPreviousValues } from "../src/watch-feed/history";
 
 /**
  * Measures how long the applier needs for one part of a revision that deletes everything, and for the largest feed
@@ -83,7 +83,7 @@ async function measure(directory: string, { what, keys, valueBytes }: (typeof CA
   };
   for (let turn = 0; turn < 20; turn += 1)
     timed(times, () =>
-      encodeFeedBatch({ ...head, bare: false }, withPreviousOf(store, fitting, -1 as Revision)),
+      encodeFeedBatch({ ...head, bare: false }, withPreviousValues(store, fitting, -1 as Revision)),
     );
   report(`${what}: a feed batch of ${fitting.length}`, times);
 }

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { copyOf, utf8 } from "@quorate/base";
+import { copyBytes, utf8 } from "@quorate/base";
 import { NO_LEASE, type LeaseId } from "@quorate/mvcc";
 import {
   STATE_COLUMNS,
@@ -74,11 +74,11 @@ async function measure(directory: string, keys: number): Promise<void> {
     const operations: Operation[] = [];
     const batch: StateBatch = {
       put: (column, key, value) => {
-        operations.push({ column, key: copyOf(key), value: copyOf(value) });
+        operations.push({ column, key: copyBytes(key), value: copyBytes(value) });
         write.put(column, key, value);
       },
       del: (column, key) => {
-        operations.push({ column, key: copyOf(key), value: undefined });
+        operations.push({ column, key: copyBytes(key), value: undefined });
         write.del(column, key);
       },
     };

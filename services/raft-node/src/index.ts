@@ -5,17 +5,17 @@ export {
   checkNodeSettings,
   NODE_SETTINGS,
   parseNodeOptions,
-  storeOptionsOf,
+  parseStoreOptions,
   type GivenNodeOptions,
 } from "./options";
-export { checkLeftOut, checkStartSettings, initialMembersOf, requestedRoleOf } from "./start-settings";
+export { checkLeftOut, checkStartSettings, parseInitialMembers, requestedRoleOf } from "./start-settings";
 export {
   restoreMembers,
   type RestoredMember,
   type RestoreMembersRequest,
 } from "./startup/restore/restore-members";
 export { continueCluster } from "./startup/restore/log-behind-state";
-export { storedIdentityOf } from "./startup/stored-identity";
+export { readIdentityFromDatabases } from "./startup/stored-identity";
 export { repairOverlaidData } from "./startup/overlaid-data";
 export { startExitCode } from "./startup/exit-reasons";
 export type { RunningNode } from "./wiring";
@@ -28,8 +28,8 @@ export { recoverInPlace } from "./lifecycle/recover-in-place";
 export { readExpectedVoters, writeExpectedVoters } from "./disaster/expected-voters";
 export { surveyFromCopy, surveyFromStatus, type StoppedMemberSurvey } from "./lifecycle/survey-answers";
 export { readSources, type KnownBackups } from "./disaster/known-sources";
-export { writtenAtIn } from "./lifecycle/measure-data";
+export { readLastWriteTime } from "./lifecycle/measure-data";
 export { requestSurvey, existsSoon, type RunningSurvey } from "./lifecycle/survey-file";
-export { nodeFlagsOf } from "./lifecycle/node-flags";
+export { toLifecycleFlags } from "./lifecycle/node-flags";
 export { queryMemberReports, queryNodeStatus } from "./lifecycle/member-reports";
 export { isLogInUse, openMemberCopy, type CopyContents } from "./startup/restore/member-copy";

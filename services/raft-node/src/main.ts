@@ -1,12 +1,12 @@
-import { loggerOptionsOf, optionsOfProcess, unknownVariables, variableWarnings } from "@quorate/options";
+import { toLoggerOptions, parseOptionsOrExit, unknownVariables, variableWarnings } from "@quorate/options";
 import { createMemberDirectLink } from "@quorate/service";
 import { instanceId, startLog, startTracing } from "@quorate/telemetry";
 import { NodeProcess } from "./node-process";
 import { parseNodeOptions } from "./options";
 
-const options = optionsOfProcess(parseNodeOptions);
+const options = parseOptionsOrExit(parseNodeOptions);
 const { name } = options;
-const logger = startLog(loggerOptionsOf("raft-node", options), options.dataDir);
+const logger = startLog(toLoggerOptions("raft-node", options), options.dataDir);
 for (const text of variableWarnings(unknownVariables(process.env, parseNodeOptions.variables)))
   logger.warn(text);
 const tracing = startTracing({ service: "quorate-raft-node", instance: instanceId(name) }, process.env);

@@ -3,7 +3,7 @@ import { readdir } from "node:fs/promises";
 import { hexId, isDiskFull, asError, pause, systemClock } from "@quorate/base";
 import { instantCheck, PageServer, pageServerOptions, type HealthCheck } from "@quorate/http-server";
 import { markRetired, retirementText, type RetirementCause, type Run } from "@quorate/lifecycle";
-import { explainFence, type FenceMarker, fenceOf, putFence, changeRecord } from "@quorate/member-folder";
+import { explainFence, type FenceMarker, readFence, putFence, changeRecord } from "@quorate/member-folder";
 import { keepMemoryLimit, tuneV8 } from "@quorate/memory";
 import { explained } from "@quorate/options";
 import { DivergedError } from "@quorate/raft";
@@ -23,9 +23,9 @@ import { isTooOld, startExitCode, unexpectedEnd } from "./startup/exit-reasons";
 import { repairOverlaidData } from "./startup/overlaid-data";
 import { startNode, type NodeEnvironment, type RunningNode } from "./wiring";
 import { decidedOptions } from "./lifecycle/node-flags";
-import { applicantOf, NodeHost } from "./lifecycle/node-host";
+import { toApplicant, NodeHost } from "./lifecycle/node-host";
 import { ScaleIn } from "./membership/scale-in";
-import { podOf, readReplicas } from "./membership/stateful-set";
+import { parsePodName, readReplicas } from "./membership/stateful-set";
 import { restartProcess } from "./lifecycle/restart-process";
 
 /** Another service in the same process. */
@@ -169,7 +169,7 @@ export class NodeProcess {
     return new ScaleIn(name, {
       status: () => node.status(),
       files: () => readdir(memberFiles),
-      replicas: account === undefined ? undefined : () => readReplicas(podOf(name).set, account, process.env),
+      replicas: account === undefined ? undefined : () => readReplicas(parsePodName(name).set, account, process.env),
       remove: (request) => node.requestFromLeader({ kind: "leave", ...request }, 0),
       clock: systemClock,
       logger: this.dependencies.logger,
@@ -245,7 +245,7 @@ export class NodeProcess {
       clusterId,
       requestedRole,
     };
-    const applicant = applicantOf(this.options, request);
+    const applicant = toApplicant(this.options, request);
     const verdict = autoHeal
       ? await this.#running?.requestFromLeader({ kind: "admit", applicant, isTrial: true }, Infinity)
       : undefined;
@@ -324,7 +324,7 @@ export class NodeProcess {
   async #healOrExit(code: number): Promise<never> {
     const { autoHeal, dataDir } = this.options;
     try {
-      if (autoHeal && fenceOf(dataDir)?.isOnlyCopy === false) {
+      if (autoHeal && readFence(dataDir)?.isOnlyCopy === false) {
         this.dependencies.logger.warn("healing: this member starts again, to quarantine its data");
         return await this.#restart();
       }

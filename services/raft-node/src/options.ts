@@ -36,7 +36,7 @@ import {
   checkLeftOut,
   checkStartSettings,
   hasGivenId,
-  initialMembersOf,
+  parseInitialMembers,
   requestedRoleOf,
   START_SETTINGS,
   type InitialMember,
@@ -361,7 +361,7 @@ function checkNames(options: OptionsOf<typeof NODE_OPTIONS>): string[] {
     return [
       "--member-id is required with --cluster-id, and with NAME=ID in --initial-cluster. A raft-node needs none of these ids",
     ];
-  const initialMembers = initialMembersOf(initialCluster, cluster);
+  const initialMembers = parseInitialMembers(initialCluster, cluster);
   if (
     (["name", "id"] as const).some((key) => new Set(initialMembers.map((member) => member[key])).size < initialMembers.length)
   )
@@ -375,7 +375,7 @@ function checkNames(options: OptionsOf<typeof NODE_OPTIONS>): string[] {
 
 function checkIds(memberId: string, options: OptionsOf<typeof NODE_OPTIONS>): string[] {
   const problems: string[] = [];
-  const ids = initialMembersOf(options.initialCluster ?? [], options.cluster).map(({ id }) => id);
+  const ids = parseInitialMembers(options.initialCluster ?? [], options.cluster).map(({ id }) => id);
   if (parseHexId(memberId) === 0n) problems.push("--member-id must not be 0");
   if (options.clusterId === undefined) problems.push("--cluster-id is required with --member-id");
   if (options.initialClusterWithout !== undefined)
@@ -403,10 +403,10 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Giv
       ? undefined
       : { memberId: parseHexId(memberId), clusterId: parseHexId(clusterId!) };
   const state = mustJoin ? "join" : (parsed.initialClusterState ?? (givenIds ? "existing" : "new"));
-  const initialCluster = initialMembersOf(parsed.initialCluster ?? (state === "new" ? [name] : []), cluster);
+  const initialCluster = parseInitialMembers(parsed.initialCluster ?? (state === "new" ? [name] : []), cluster);
   return {
     ...parsed,
-    ...storeOptionsOf(parsed),
+    ...parseStoreOptions(parsed),
     givenIds,
     mustJoin,
     initialCluster,
@@ -449,7 +449,7 @@ export function shownPeerUrls({
 }
 
 /** Reads the settings for size, history and checks as etcd does, except for the default quota. */
-export function storeOptionsOf(
+export function parseStoreOptions(
   settings: NodeSettings,
 ): Pick<
   NodeOptions,

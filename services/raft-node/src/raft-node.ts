@@ -785,7 +785,7 @@ export class RaftNode {
   #createServer(raft: ActorRef<RaftMessage>): NodeServer {
     const { feedTransport, start } = this.dependencies;
     return new NodeServer(
-      { memberId: this.options.raft.memberId, startedIn: start.hardState.term },
+      { memberId: this.options.raft.memberId, startTerm: start.hardState.term },
       {
         ...this.dependencies,
         raft,

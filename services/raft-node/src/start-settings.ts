@@ -119,7 +119,7 @@ export function hasGivenId(part: string): boolean {
 }
 
 /** Reads the `--initial-cluster` of a raft-node. An initial member with peer URLs gets the id that `quorate member` would give it. */
-export function initialMembersOf(parts: readonly string[], cluster: string): InitialMember[] {
+export function parseInitialMembers(parts: readonly string[], cluster: string): InitialMember[] {
   const withUrls = parts.filter((part) => part.includes("://"));
   // Initial members with different lists get different ids, so that none counts another for its own cluster.
   const list = parts.toSorted().join();

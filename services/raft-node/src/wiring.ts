@@ -18,7 +18,7 @@ import {
   migrateRecord,
   changeRecord,
   readRecord,
-  quarantinedIn,
+  listQuarantined,
   LOG_DIRECTORY,
   randomClusterId,
 } from "@quorate/member-folder";
@@ -30,11 +30,11 @@ import { hasRun, CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import { describeProcess } from "@quorate/service";
 import { MetricRegistry, QUORATE_BUILD, type Logger, type Tracer } from "@quorate/telemetry";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
-import { s3FilesIn, type MemberMemory } from "@quorate/backup";
+import { s3FilesFromEnv, type MemberMemory } from "@quorate/backup";
 import { openWitnessStore, s3Expiries } from "@quorate/witness";
 import { listMembers } from "./answers/results";
-import { Ballast, makeRoomAtStart } from "./startup/ballast";
-import { endOf } from "./log/log-end";
+import { Ballast, trimBallastAtStart } from "./startup/ballast";
+import { lastLogPosition } from "./log/log-end";
 import { DiskProbe } from "./monitoring/disk-probe";
 import { DiskSpace } from "./monitoring/disk-space";
 import { ExpectedVoters } from "./disaster/expected-voters";
@@ -64,7 +64,7 @@ import { KeptDirectories } from "./lifecycle/kept-writes";
 import { RivalClusterMonitor, type RivalClusterMonitorDependencies } from "./lifecycle/rival-cluster-monitor";
 import { queryNodeStatus } from "./lifecycle/member-reports";
 import { respondToSurvey, type RunningSurvey } from "./lifecycle/survey-file";
-import { agesOf } from "./timeline/revision-spans";
+import { revisionAges } from "./timeline/revision-spans";
 import { Timeline } from "./timeline/timeline";
 import { TimelineFile } from "./timeline/timeline-file";
 import { TimelineStore } from "./timeline/timeline-store";
@@ -152,7 +152,7 @@ const READINESS_LIMITS = { lagEntriesMax: 1000, responseTimeoutMs: 1000 };
 export async function startNode(resolvedOptions: NodeOptions, environment: NodeEnvironment): Promise<RunningNode> {
   const { logger } = environment;
   let options = resolvedOptions;
-  makeRoomAtStart(options, { logger });
+  trimBallastAtStart(options, { logger });
   await using stack = new AsyncDisposableStack();
   // The threads and connections exist before the node. They have nothing to report until it is created.
   const lateBound: { node?: RaftNode; timeline?: Timeline } = {};
@@ -174,7 +174,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
   const starts = await recordStart(
     options.dataDir,
     data.start.identity.directoryId,
-    { ...endOf(data.start).at, incarnation: data.start.incarnation, nonce: data.bootNonce },
+    { ...lastLogPosition(data.start).at, incarnation: data.start.incarnation, nonce: data.bootNonce },
     anchoredAt,
   );
   const disk = stack.use(new DiskSpace(options.dataDir, systemClock));
@@ -234,7 +234,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
     ),
   );
   const sources = stack.use(
-    new SourcesFile({ ...options, directory: environment.host.givenDir }, s3FilesIn(process.env), systemClock),
+    new SourcesFile({ ...options, directory: environment.host.givenDir }, s3FilesFromEnv(process.env), systemClock),
   );
   const voters = (): number | undefined =>
     precedesRecovery(lineage, node.membership) ? undefined : node.members().filter(hasVote).length;
@@ -259,7 +259,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
     disk,
   });
   const quarantined = new KeptDirectories(
-    [...quarantinedIn(options.dataDir), ...(environment.quarantined ?? [])],
+    [...listQuarantined(options.dataDir), ...(environment.quarantined ?? [])],
     systemClock,
   );
   const identities = [{ clusterId: lineage.clusterId, mark: lineage.mark }, ...lineage.ancestors].map(
@@ -372,7 +372,7 @@ function statusFromDisk(
   }));
   return {
     revision: position.revision,
-    lastIndex: endOf(start).at.index,
+    lastIndex: lastLogPosition(start).at.index,
     appliedIndex: position.index as LogIndex,
     leader: undefined,
     members: membership.founded ? listMembers(membership) : initialMembers,
@@ -390,7 +390,7 @@ function openTimeline(
   const store: TimelineStore = new TimelineStore(incarnation, (isNew) => file.changed(() => store, isNew));
   store.add(file.read(data.position.revision));
   return {
-    historyAges: agesOf(store.spans, Date.now()),
+    historyAges: revisionAges(store.spans, Date.now()),
     timeline: new Timeline(
       { ...identity, name: options.name, incarnation, version: QUORATE_BUILD },
       { ...data, ...dependencies, store, clock: systemClock, wallClock: Date.now },

@@ -12,7 +12,7 @@ import {
   type TraceContext,
   type Tracer,
 } from "@quorate/telemetry";
-import { tokenOf, WatcherQuotas, type TokenProvider } from "@quorate/tokens";
+import { parseAuthorization, WatcherQuotas, type TokenProvider } from "@quorate/tokens";
 import {
   hasWildcard,
   headerOf,
@@ -36,11 +36,11 @@ import {
   decodeWatchControl,
   decodeWatchOpen,
   hasMoreEntries,
-  inboxOf,
+  callerFromReplySubject,
   LIST_ENTRIES_MAX,
   SERVICE_NAME,
   SERVICE_QUEUE,
-  serviceOf,
+  parseServiceHeader,
   flowOfSender,
   tryDecode,
   WATCH_COMMAND_LISTS,
@@ -435,7 +435,7 @@ export class Fanout {
   #control(message: InboundMessage, isPublic: boolean): void {
     const { payload, reply } = message;
     if (isPublic && hasTooManyCommands(payload)) return;
-    const control = WATCH_CONTROLS.valueIn(message) ?? decodeCopy(payload, decodeWatchControl);
+    const control = WATCH_CONTROLS.unpack(message) ?? decodeCopy(payload, decodeWatchControl);
     if (control === undefined) return;
     const application = isPublic ? applicationOf(message) : undefined;
     const request = { kind: "control", control, application, reply, trace: this.#traceOf(message) } as const;
@@ -456,7 +456,7 @@ export class Fanout {
     // Messages without a reply subject don't reveal their sender. A flood of closed streams must not delay the acknowledgements.
     const isClose = request.kind === "control" && request.control.close;
     const anonymousFlow = isClose ? "closes" : "acknowledgements";
-    const address = reply === undefined ? anonymousFlow : inboxOf(reply);
+    const address = reply === undefined ? anonymousFlow : callerFromReplySubject(reply);
     let commandCount = 0;
     if (request.kind === "open") commandCount = request.open.commands.length;
     else if (request.kind === "control") commandCount = request.control.commands.length;
@@ -483,8 +483,8 @@ function hasTooManyCommands(request: Uint8Array): boolean {
 
 function applicationOf({ headers }: InboundMessage): Application {
   return {
-    token: tokenOf(headerOf(headers, "authorization")),
-    service: serviceOf(headerOf(headers, "quorate-service")),
+    token: parseAuthorization(headerOf(headers, "authorization")),
+    service: parseServiceHeader(headerOf(headers, "quorate-service")),
   };
 }
 

@@ -8,11 +8,11 @@ import {
 } from "@quorate/auth";
 import { equalBytes } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
-import { callerOfToken, type TokenProvider } from "@quorate/tokens";
+import { authenticateCaller, type TokenProvider } from "@quorate/tokens";
 import type { StreamFlow } from "@quorate/watch";
 import type { FeedPosition } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
-import { FAILURES, type FailureName, inboxOf, flowOfSender, type AuthStamp } from "@quorate/protocol";
+import { FAILURES, type FailureName, callerFromReplySubject, flowOfSender, type AuthStamp } from "@quorate/protocol";
 
 /** The sender of a watch that no gateway has checked. */
 export interface Application {
@@ -112,14 +112,14 @@ export class WatchPermissions {
   }
 
   /** Returns why the application may not begin to watch all of these ranges. */
-  refusalOfNew(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
+  checkNewWatch(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
     if (this.#isEnabledAtNode && this.#encodedState === undefined) return UNKNOWN_USERS;
-    return toRefusal(this.#rightsOf(application).refusalOfNew(this.#access, ranges));
+    return toRefusal(this.#rightsOf(application).checkNewWatch(this.#access, ranges));
   }
 
   /** Returns why the application may no longer watch all of these ranges. */
-  refusalOfOpen(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
-    return toRefusal(this.#rightsOf(application).refusalOfOpen(this.#access, ranges));
+  checkOpenWatch(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
+    return toRefusal(this.#rightsOf(application).checkOpenWatch(this.#access, ranges));
   }
 
   /**
@@ -129,10 +129,10 @@ export class WatchPermissions {
    */
   flowOf({ token, service }: Application, reply: string): StreamFlow {
     const { tokens } = this;
-    const caller = this.#access.state.isEnabled && callerOfToken({ access: this.#access, tokens }, token);
+    const caller = this.#access.state.isEnabled && authenticateCaller({ access: this.#access, tokens }, token);
     return flowOfSender({
       caller: typeof caller === "object" ? caller : undefined,
-      address: inboxOf(reply),
+      address: callerFromReplySubject(reply),
       service,
     });
   }
@@ -145,7 +145,7 @@ export class WatchPermissions {
     const { token } = application;
     return this.#rights.getOrInsertComputed(
       application,
-      () => new WatchRights((access) => callerOfToken({ access, tokens: this.tokens }, token)),
+      () => new WatchRights((access) => authenticateCaller({ access, tokens: this.tokens }, token)),
     );
   }
 }

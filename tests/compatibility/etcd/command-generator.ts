@@ -6,12 +6,12 @@ export interface GeneratedCommand {
   readonly input: string;
 }
 
-const bytesOf = (text: string): string => Buffer.from(text).toString("latin1");
+const toBinaryString = (text: string): string => Buffer.from(text).toString("latin1");
 
 const TEXTS = [
   ...["a", "b", "0", "/", "=", "(", ")", "`", "$x", "%s", '{"a":"b"}', "it's", "\\", "\\n"],
   ...["é", "à", "💀", "\ufeff", "\ufffd", "x\u2028x", "x\u00a0x"],
-].map(bytesOf);
+].map(toBinaryString);
 const NOT_UTF8 = ["\xff", "\xe9", "\x80", "\xed\xb2\x80", "\xc0\x80", "\xf0\x9f"];
 const SPACES = [" ", "\t", "\n", "\r\n"];
 const ESCAPES = String.raw`\a \b \f \n \r \t \v \\ \" \x00 \xff \xC3\xa9 \101 \377 \u00e9 \U0001f480`.split(
@@ -19,7 +19,7 @@ const ESCAPES = String.raw`\a \b \f \n \r \t \v \\ \" \x00 \xff \xC3\xa9 \101 \3
 );
 const WRONG_ESCAPES = String.raw`\q \' \xg \400 \u12z \U00110000`.split(" ");
 /** Few keys, so that commands meet. */
-const KEYS = ["a", "a/1", "a/2", "ab", "b", "a\xff", "\xff", bytesOf("é"), '{"k"}'];
+const KEYS = ["a", "a/1", "a/2", "ab", "b", "a\xff", "\xff", toBinaryString("é"), '{"k"}'];
 const SWITCH_ENDS = ["", "", "", "=true", "=false", "=false", "=0", "=T"];
 const SWITCHES = {
   put: ["--prev-kv", "--ignore-lease"],
@@ -46,7 +46,7 @@ export class CommandGenerator {
     if (verb !== "put") return { args: [...args, ...this.#end()], input: "" };
     const value = this.#text([...TEXTS, ...NOT_UTF8, ...SPACES, "-", '"']);
     if (this.#chance(0.5)) return { args: [...args, value], input: "" };
-    return { args, input: this.#pick(["", bytesOf("\ufeff"), "\0", ""]) + value };
+    return { args, input: this.#pick(["", toBinaryString("\ufeff"), "\0", ""]) + value };
   }
 
   #transaction(): string {

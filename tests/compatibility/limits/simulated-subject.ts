@@ -1,5 +1,5 @@
 import { invariant } from "@quorate/base";
-import { statusOf } from "../../../services/kv-gateway/src/call/request-failure";
+import { toClientStatus } from "../../../services/kv-gateway/src/call/request-failure";
 import type { CallOutcome } from "../../../services/kv-gateway/src/call/routed-call";
 import { BACKGROUND_WORK_DEFAULTS } from "../../../services/raft-node/src/apply/background-work";
 import { responseOf, type Outcome, type Subject } from "../etcd/outcome";
@@ -63,6 +63,6 @@ function ask(
 
 function outcomeOf({ method }: KvRequest, outcome: CallOutcome): Outcome {
   if (outcome.kind === "ok") return responseOf(etcdMethods[method].decode(Uint8Array.from(outcome.bytes)));
-  const { code, message } = statusOf(outcome.failure);
+  const { code, message } = toClientStatus(outcome.failure);
   return { kind: "error", code, text: message };
 }

@@ -64,7 +64,7 @@ export function checkLogsAgree(logs: readonly (readonly Change[])[]): void {
 }
 
 /** The earliest time at which a lease may expire. */
-export function expiryOf({ id, ttlMs, acknowledged }: RecordedLease): LeaseExpiry {
+export function earliestExpiry({ id, ttlMs, acknowledged }: RecordedLease): LeaseExpiry {
   return { lease: id, notBefore: acknowledged.length === 0 ? 0 : Math.max(...acknowledged) + ttlMs };
 }
 
@@ -83,7 +83,7 @@ function changeFields({ revision, key, value, lease }: Change): readonly unknown
 
 /** Checks linearizability in two passes, because every write with an unknown outcome multiplies the orders to try. The first search leaves out the unknown writes whose values are not in the log. Any order may omit such writes, so the log needn't be trusted. Only the second, full search can find a violation. */
 function checkLinearizability({ operations, logs, leases }: RecordedRun, limits: SearchLimits): unknown {
-  const expiries = leases.map(expiryOf);
+  const expiries = leases.map(earliestExpiry);
   const loggedValues = new Set(logs[0]?.map(({ value }) => value));
   const likelyApplied = operations.filter(({ request, outcome }) => {
     const puts = stepsOf(request).filter((step) => step.kind === "put");

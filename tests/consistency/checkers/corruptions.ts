@@ -1,7 +1,7 @@
 import { randomPick, type Prng } from "@quorate/base";
 
 import { isOk, type OkOperation, type Operation, type StepResult, type Version } from "./history";
-import { elementsOf, listText } from "./list-append/list-transactions";
+import { parseList, listText } from "./list-append/list-transactions";
 import { withResult, replaced, type RandomHistory } from "./random-history";
 
 /** Adds an anomaly to a history, one that no correct store can produce. Returns `undefined` if the history has no suitable operation. */
@@ -152,7 +152,7 @@ function corruptListRead(
     if (result.kind !== "txn") return [];
     return result.results.flatMap((step, stepIndex) => {
       const stored = step.kind === "range" ? step.kvs[0] : undefined;
-      const elements = stored === undefined ? undefined : change(read, elementsOf(stored.value));
+      const elements = stored === undefined ? undefined : change(read, parseList(stored.value));
       if (stored === undefined || elements === undefined) return [];
       const kvs = elements.length === 0 ? [] : [{ ...stored, value: listText(elements) }];
       const results = result.results.map((old, index): StepResult =>

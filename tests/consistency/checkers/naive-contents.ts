@@ -29,7 +29,7 @@ export interface Execution {
 }
 
 /** Returns a `VersionFactory` that assigns revisions as a store does for a write at `revision`. */
-export function stampedAt(revision: number): Stamp {
+export function versionFactoryAt(revision: number): Stamp {
   return ({ key, value, lease }, old) => ({
     key,
     value,
@@ -130,7 +130,7 @@ function isSatisfied(contents: Contents, comparison: Comparison): boolean {
 
 export type SameVersion = (a: Version, b: Version) => boolean;
 
-export const sameInAll: SameVersion = (a, b) =>
+export const sameInAllFields: SameVersion = (a, b) =>
   a.value === b.value &&
   a.modRevision === b.modRevision &&
   a.createRevision === b.createRevision &&

@@ -1,7 +1,7 @@
 import { randomChance, randomInteger, type Prng } from "@quorate/base";
 
 import type { Change, Operation, OkOperation, StoreRequest, StoreResult, Version } from "./history";
-import { applyEffects, execute, stampedAt } from "./naive-contents";
+import { applyEffects, execute, versionFactoryAt } from "./naive-contents";
 import { randomRequest, recordReads, type Mix } from "../workloads/random-request";
 import { HistoryRecorder } from "./history-recorder";
 
@@ -37,7 +37,7 @@ export function randomHistory(
     queue.splice(position < 0 ? queue.length : position, 0, { at: time, run });
   };
   const executeRequest = (request: StoreRequest): StoreResult => {
-    const stamp = stampedAt(revision + 1);
+    const stamp = versionFactoryAt(revision + 1);
     const { result, effects } = execute(contents, request, stamp);
     if (effects.length > 0) revision += 1;
     applyEffects(contents, effects, stamp);

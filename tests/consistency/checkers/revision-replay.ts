@@ -14,9 +14,9 @@ import {
   applyEffects,
   endOfLease,
   execute,
-  sameInAll,
+  sameInAllFields,
   sameResult,
-  stampedAt,
+  versionFactoryAt,
   type Effect,
 } from "./naive-contents";
 import { checkRealTime, type OrderedOperation } from "./real-time";
@@ -66,7 +66,7 @@ export function checkRevisionsWithoutLog(operations: readonly Operation[]): void
   const log: Change[] = [];
   const writes = operations.filter(isOk).filter(({ outcome }) => hasChanged(outcome.result));
   for (const { request, outcome } of writes.sort((a, b) => a.outcome.revision - b.outcome.revision)) {
-    const stamp = stampedAt(outcome.revision);
+    const stamp = versionFactoryAt(outcome.revision);
     const { effects } = execute(contents, request, stamp);
     applyEffects(contents, effects, stamp);
     for (const effect of effects) log.push({ revision: outcome.revision, ...effect });
@@ -134,21 +134,21 @@ class RevisionReplay {
     const [write] = writes;
     if (write !== undefined) this.#checkAcknowledged(write, changes);
     else this.#checkUnacknowledged(revision, changes);
-    const stamp = stampedAt(revision);
+    const stamp = versionFactoryAt(revision);
     applyEffects(this.#contents, changes, stamp);
   }
 
   /** Checks the effects and the response of an acknowledged write. */
   #checkAcknowledged(operation: OkOperation, changes: readonly Change[]): void {
     const { request, outcome } = operation;
-    const { result, effects } = execute(this.#contents, request, stampedAt(outcome.revision));
+    const { result, effects } = execute(this.#contents, request, versionFactoryAt(outcome.revision));
     if (!sameEffects(effects, changes)) {
       const actualRevision = this.#revisionOf(operation);
       if (actualRevision !== undefined && actualRevision !== outcome.revision)
         violated("a write took effect at another revision than was acknowledged", { operation, elsewhere: actualRevision });
       violated("an acknowledged write is missing", { operation, changes, expected: effects });
     }
-    if (!sameResult(result, outcome.result, sameInAll))
+    if (!sameResult(result, outcome.result, sameInAllFields))
       violated("the answer to a write does not fit the state", { operation, expected: result });
     this.#ordered.push({ operation, revision: outcome.revision, isChange: true });
   }
@@ -159,7 +159,7 @@ class RevisionReplay {
     if (put === undefined && this.#isEndOfLease(changes)) return;
     const { isForeign } = this.options;
     if (isForeign !== undefined && changes.every(({ key }) => isForeign(key))) return;
-    const stamp = stampedAt(revision);
+    const stamp = versionFactoryAt(revision);
     const fits = (operation: Operation): boolean =>
       this.#unknown.has(operation) &&
       sameEffects(execute(this.#contents, operation.request, stamp).effects, changes);
@@ -183,10 +183,10 @@ class RevisionReplay {
 
   #checkRead(operation: OkOperation): void {
     const { request, outcome } = operation;
-    const { result, effects } = execute(this.#contents, request, stampedAt(outcome.revision + 1));
+    const { result, effects } = execute(this.#contents, request, versionFactoryAt(outcome.revision + 1));
     if (effects.length > 0)
       violated("the answer to a write says that it changed nothing, but it had to", { operation, effects });
-    if (!sameResult(result, outcome.result, sameInAll))
+    if (!sameResult(result, outcome.result, sameInAllFields))
       violated("a read does not show the state at its revision", { operation, expected: result });
     this.#ordered.push({ operation, revision: outcome.revision, isChange: false });
   }

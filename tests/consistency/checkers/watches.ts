@@ -1,5 +1,5 @@
 import { spanContains, type Change, type KeySpan, type Version } from "./history";
-import { applyEffects, stampedAt } from "./naive-contents";
+import { applyEffects, versionFactoryAt } from "./naive-contents";
 import { violated } from "./violation";
 
 /** An event as a client received it. */
@@ -171,7 +171,7 @@ function summarizeWatcher({ client, span, start, createdRevision, events }: Watc
 function expectedEventsOf(log: readonly Change[]): ExpectedEvent[] {
   const contents = new Map<string, Version>();
   return [...Map.groupBy(log, ({ revision }) => revision)].flatMap(([revision, changes]) => {
-    const stamp = stampedAt(revision);
+    const stamp = versionFactoryAt(revision);
     const before = changes.map(({ key }) => contents.get(key));
     return changes.map((change, index) => {
       applyEffects(contents, [change], stamp);

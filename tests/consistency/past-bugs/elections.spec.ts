@@ -1,10 +1,10 @@
-import { at, LoneMember, member, term } from "../../../libs/raft/testing/lone-member";
-import { idAt, logOf } from "../../../libs/raft/testing/log-fixtures";
+import { logIndex, LoneMember, member, term } from "../../../libs/raft/testing/lone-member";
+import { idAt, createLog } from "../../../libs/raft/testing/log-fixtures";
 import { RAFT_DEFAULTS } from "../../../libs/raft/src/options";
 import { linesWith, RaftScene } from "./raft-scenario";
 
 const heartbeat = (now: number, round = 1) =>
-  ({ kind: "heartbeat", term: term(now), round, commit: at(0) }) as const;
+  ({ kind: "heartbeat", term: term(now), round, commit: logIndex(0) }) as const;
 const preVote = (now: number, log = idAt([], 0)) =>
   ({ kind: "pre-vote", term: term(now), last: log, committed: undefined }) as const;
 const vote = (now: number, log = idAt([], 0)) =>
@@ -14,7 +14,7 @@ describe("elections", () => {
   it("etcd #8501: a member with the higher term and one with the longer log don't block each other", () => {
     const ahead = new LoneMember({ terms: [1], term: 9 }); // it can't win, because its log is shorter
     ahead.tick(10);
-    ahead.receive(2, preVote(2, idAt(logOf([1, 1]), 2)));
+    ahead.receive(2, preVote(2, idAt(createLog([1, 1]), 2)));
     const [response] = ahead.sent("pre-vote-response");
     expect(response).toMatchObject({ to: 2, message: { granted: false, term: 9 } });
 
@@ -64,8 +64,8 @@ describe("elections", () => {
   it("CockroachDB #104042: a member in contact with the leader doesn't vote for one without", () => {
     const one = new LoneMember({ terms: [1], term: 1 });
     one.receive(2, heartbeat(1));
-    one.receive(3, preVote(2, idAt(logOf([1]), 1)));
-    one.receive(3, vote(2, idAt(logOf([1]), 1)));
+    one.receive(3, preVote(2, idAt(createLog([1]), 1)));
+    one.receive(3, vote(2, idAt(createLog([1]), 1)));
     expect(one.sent("pre-vote-response")).toMatchObject([{ message: { granted: false } }]);
     expect(one.sent("vote-response")).toEqual([]);
     expect(one.status).toMatchObject({ term: 1, leader: member(2) });
@@ -85,7 +85,7 @@ describe("elections", () => {
     while (one.status.role === "follower" && ticks < 40) {
       one.tick();
       ticks += 1;
-      one.receive(2, preVote(2, idAt(logOf([1]), 1)));
+      one.receive(2, preVote(2, idAt(createLog([1]), 1)));
     }
     expect(one.sent("pre-vote-response").some(({ message }) => message.granted)).toBe(true);
     expect(ticks).toBeLessThan(20);
@@ -109,7 +109,7 @@ describe("elections", () => {
     expect(one.status).toMatchObject({ role: "follower", term: 1, vote: member(1) });
     one.tick(9);
     one.clear();
-    one.receive(3, vote(1, { term: term(1), index: at(9) }));
+    one.receive(3, vote(1, { term: term(1), index: logIndex(9) }));
     expect(one.sent("vote-response")).toMatchObject([{ message: { granted: false } }]);
   });
 

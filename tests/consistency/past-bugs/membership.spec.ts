@@ -1,5 +1,5 @@
-import { append, idAt, logOf } from "../../../libs/raft/testing/log-fixtures";
-import { at, LoneMember, member, term } from "../../../libs/raft/testing/lone-member";
+import { append, idAt, createLog } from "../../../libs/raft/testing/log-fixtures";
+import { logIndex, LoneMember, member, term } from "../../../libs/raft/testing/lone-member";
 import { changeMembership } from "../../../libs/state-machine/src/membership/change-membership";
 import {
   UNFOUNDED,
@@ -50,8 +50,8 @@ describe("membership in the log", () => {
   it("etcd #10998: a learner answers vote requests, because it may be a voter without knowing it", () => {
     const one = new LoneMember({ voters: 3, learners: [1], terms: [1], term: 1 });
     one.tick(10);
-    one.receive(3, { kind: "pre-vote", term: term(2), last: idAt(logOf([1]), 1), committed: undefined });
-    one.receive(3, { kind: "vote", term: term(2), last: idAt(logOf([1]), 1), transfer: false });
+    one.receive(3, { kind: "pre-vote", term: term(2), last: idAt(createLog([1]), 1), committed: undefined });
+    one.receive(3, { kind: "vote", term: term(2), last: idAt(createLog([1]), 1), transfer: false });
     expect(one.sent("pre-vote-response")).toMatchObject([{ message: { granted: true } }]);
     expect(one.sent("vote-response")).toMatchObject([{ message: { granted: true } }]);
   });
@@ -130,10 +130,10 @@ describe("membership in the log", () => {
 
   it("etcd #21178, #20269: an empty member survives a leader that believes it to be up to date", () => {
     const one = new LoneMember({ term: 1 });
-    one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: at(180_018) });
+    one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: logIndex(180_018) });
     expect(one.status).toMatchObject({ commit: 0, repairUntil: { term: 1, index: 180_018 } });
     expect(one.did("loss-noticed")).toHaveLength(1); // it doesn't vote for a member with fewer entries
-    one.receive(2, append(logOf([1]), 0, 1, { term: 1, commit: 1 }));
+    one.receive(2, append(createLog([1]), 0, 1, { term: 1, commit: 1 }));
     expect(one.status).toMatchObject({ last: { index: 1 }, commit: 1 });
   });
 

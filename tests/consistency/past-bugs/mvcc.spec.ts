@@ -2,7 +2,7 @@ import type { Revision } from "@quorate/mvcc";
 import { STATE_COLUMNS, type Command, type CommittedEntry, type StateColumn } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
 import {
-  compareOf,
+  compareRequest,
   deleteRequest,
   putRequest,
   rangeRequest,
@@ -57,7 +57,7 @@ const entriesOf = (...commands: Command[]): CommittedEntry[] =>
 const guarded = (from: number): Command => ({
   kind: "txn",
   request: txnRequest({
-    compare: [compareOf("k", { kind: "version", operand: from })],
+    compare: [compareRequest("k", { kind: "version", operand: from })],
     success: [{ kind: "put", request: putRequest("k", `${from + 1}`) }],
     failure: [{ kind: "put", request: putRequest("failed", "x") }],
   }),

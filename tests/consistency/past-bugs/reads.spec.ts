@@ -1,5 +1,5 @@
 import { RAFT_DEFAULTS } from "../../../libs/raft/src/options";
-import { at, LoneMember, member, term } from "../../../libs/raft/testing/lone-member";
+import { logIndex, LoneMember, member, term } from "../../../libs/raft/testing/lone-member";
 import { linesWith, RaftScene } from "./raft-scenario";
 
 const respond = (now: number, round: number) =>
@@ -110,17 +110,17 @@ describe("linearizable reads", () => {
 
   it("etcd #21375: a response of the former leader doesn't count once another one leads", () => {
     const one = new LoneMember({ terms: [1], term: 1, commit: 1 });
-    one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: at(1) });
+    one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: logIndex(1) });
     const id = one.read();
     const asked = one.sent("read-index").at(-1)!.message;
-    one.receive(3, { kind: "heartbeat", term: term(2), round: 1, commit: at(1) });
+    one.receive(3, { kind: "heartbeat", term: term(2), round: 1, commit: logIndex(1) });
     expect(one.did("read-failed")).toMatchObject([{ ids: [id], reason: "leader-changed" }]);
     const again = one.read(); // sent again, to the new leader
-    one.receive(2, { kind: "read-index-response", term: term(1), id: asked.id, index: at(1) });
+    one.receive(2, { kind: "read-index-response", term: term(1), id: asked.id, index: logIndex(1) });
     expect(one.did("read-ready")).toEqual([]);
     const { id: now } = one.sent("read-index").at(-1)!.message;
     expect(now).not.toBe(asked.id);
-    one.receive(3, { kind: "read-index-response", term: term(2), id: now, index: at(1) });
+    one.receive(3, { kind: "read-index-response", term: term(2), id: now, index: logIndex(1) });
     expect(one.did("read-ready")).toMatchObject([{ ids: [again] }]);
   });
 

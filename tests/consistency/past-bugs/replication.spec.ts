@@ -1,5 +1,5 @@
-import { at, LoneMember, term } from "../../../libs/raft/testing/lone-member";
-import { append, idAt, logOf } from "../../../libs/raft/testing/log-fixtures";
+import { logIndex, LoneMember, term } from "../../../libs/raft/testing/lone-member";
+import { append, idAt, createLog } from "../../../libs/raft/testing/log-fixtures";
 import { linesWith, RaftScene } from "./raft-scenario";
 
 const appended = (one: LoneMember) => one.sent("append-response").map(({ message }) => message.outcome);
@@ -20,7 +20,7 @@ describe("replication", () => {
 
   it("nats-server #5661: a late append of an older term removes nothing from the log", () => {
     const one = new LoneMember({ terms: [1, 2, 2], term: 2 });
-    one.receive(3, append(logOf([1, 1]), 1, 2, { term: 1, commit: 0 }));
+    one.receive(3, append(createLog([1, 1]), 1, 2, { term: 1, commit: 0 }));
     expect(one.status.last).toEqual({ term: 2, index: 3 });
     expect(one.did("persist")).toEqual([]);
     expect(appended(one)).toEqual([]); // and it doesn't count as an acknowledgement
@@ -28,7 +28,7 @@ describe("replication", () => {
 
   it("nats-server #5714: the sender of a late append learns that its term is over", () => {
     const one = new LoneMember({ terms: [1, 2], term: 2 });
-    one.receive(3, append(logOf([1, 1]), 1, 2, { term: 1, commit: 0 }));
+    one.receive(3, append(createLog([1, 1]), 1, 2, { term: 1, commit: 0 }));
     expect(one.sent("heartbeat-response")).toMatchObject([{ to: 3, message: { term: 2, round: 0 } }]);
   });
 
@@ -37,7 +37,7 @@ describe("replication", () => {
     one.elect(2);
     one.acknowledge(2, 3);
     one.clear();
-    const outcome = { kind: "rejected", previous: at(1), hint: idAt([], 0) } as const;
+    const outcome = { kind: "rejected", previous: logIndex(1), hint: idAt([], 0) } as const;
     one.receive(3, { kind: "append-response", term: term(7), round: 0, outcome });
     expect(one.status).toMatchObject({ role: "follower", term: 7, last: { term: 2, index: 3 }, commit: 3 });
     expect(one.did("persist").filter(({ truncateFrom }) => truncateFrom !== undefined)).toEqual([]);
@@ -45,7 +45,7 @@ describe("replication", () => {
 
   it("nats-server #5957: an entry that only the former leader has is replaced when the next leader writes", () => {
     const one = new LoneMember({ terms: [1, 1], term: 1, commit: 1 });
-    one.receive(2, append(logOf([1, 2]), 1, 2, { term: 2, commit: 1 }));
+    one.receive(2, append(createLog([1, 2]), 1, 2, { term: 2, commit: 1 }));
     expect(one.status.last).toEqual({ term: 2, index: 2 });
     expect(appended(one)).toEqual([{ kind: "accepted", match: 2 }]);
   });
@@ -53,17 +53,17 @@ describe("replication", () => {
   it("nats-server #6073: only conflicting entries are removed", () => {
     const one = new LoneMember({ terms: [1, 1, 1, 1], commit: 2 });
     one.clear();
-    one.receive(2, append(logOf([1, 1, 1, 2]), 3, 4, { term: 2, commit: 2 }));
+    one.receive(2, append(createLog([1, 1, 1, 2]), 3, 4, { term: 2, commit: 2 }));
     expect(one.did("persist")).toMatchObject([{ truncateFrom: 4, entries: [{ term: 2, index: 4 }] }]);
     expect(one.status).toMatchObject({ last: { term: 2, index: 4 }, commit: 2 });
   });
 
   it("nats-server #8023: committed entries are never removed; the member stops instead", () => {
     const one = new LoneMember({ terms: [1, 1, 1], commit: 3 });
-    expect(() => one.receive(2, append(logOf([1, 2, 2]), 2, 3, { term: 2, commit: 0 }))).toThrow(
+    expect(() => one.receive(2, append(createLog([1, 2, 2]), 2, 3, { term: 2, commit: 0 }))).toThrow(
       /log matching/,
     );
-    expect(() => one.receive(2, append(logOf([1, 1, 2]), 2, 3, { term: 2, commit: 0 }))).toThrow();
+    expect(() => one.receive(2, append(createLog([1, 1, 2]), 2, 3, { term: 2, commit: 0 }))).toThrow();
     expect(one.status.commit).toBe(3);
   });
 
@@ -73,7 +73,7 @@ describe("replication", () => {
     one.tick(10);
     one.receive(3, { kind: "vote", term: term(2), last: idAt([], 0), transfer: false });
     expect(one.sent("vote-response")).toMatchObject([{ message: { granted: true } }]);
-    one.receive(2, append(logOf([1]), 0, 1, { term: 1, commit: 1 }));
+    one.receive(2, append(createLog([1]), 0, 1, { term: 1, commit: 1 }));
     expect(one.status).toMatchObject({ last: { index: 0 }, commit: 0 });
   });
 
@@ -113,7 +113,7 @@ describe("replication", () => {
   it("Redpanda #17895: a delayed append of known entries truncates nothing behind them", () => {
     const one = new LoneMember({ terms: [1, 1, 1, 1], commit: 4 });
     one.clear();
-    one.receive(2, append(logOf([1, 1, 1, 1]), 1, 2, { term: 1, commit: 1 }));
+    one.receive(2, append(createLog([1, 1, 1, 1]), 1, 2, { term: 1, commit: 1 }));
     expect(one.status).toMatchObject({ last: { index: 4 }, commit: 4 });
     expect(one.did("persist")).toEqual([]);
     expect(appended(one)).toEqual([{ kind: "accepted", match: 2 }]);
@@ -122,7 +122,7 @@ describe("replication", () => {
   it("Redpanda #25018: a delayed append that begins with the first entry truncates nothing either", () => {
     const one = new LoneMember({ terms: [1, 1, 1], commit: 3 });
     one.clear();
-    one.receive(2, append(logOf([1, 1, 1]), 0, 2, { term: 1, commit: 2 }));
+    one.receive(2, append(createLog([1, 1, 1]), 0, 2, { term: 1, commit: 2 }));
     expect(one.status.last.index).toBe(3);
     expect([one.did("persist"), appended(one)]).toEqual([[], [{ kind: "accepted", match: 2 }]]);
   });
@@ -132,8 +132,8 @@ describe("replication", () => {
     one.elect(2); // entry 2 is the first of term 2
     one.clear();
     one.propose("x");
-    one.receive(3, append(logOf([1, 3]), 1, 2, { term: 3, commit: 1 })); // deposed, and its entries are replaced
-    const outcome = { kind: "accepted", match: at(3) } as const;
+    one.receive(3, append(createLog([1, 3]), 1, 2, { term: 3, commit: 1 })); // deposed, and its entries are replaced
+    const outcome = { kind: "accepted", match: logIndex(3) } as const;
     one.receive(2, { kind: "append-response", term: term(2), round: 0, outcome }); // the awaited entry, too late
     expect(one.did("proposed")).toMatchObject([{ index: 3, term: 2 }]); // the index that the response waits for
     expect(one.status).toMatchObject({ last: { term: 3, index: 2 }, commit: 1 });
@@ -143,7 +143,7 @@ describe("replication", () => {
   it("Redpanda #31642: an entry that is committed before it is on disk is applied once it is", () => {
     const one = new LoneMember({ term: 1 });
     one.defersWrites = true;
-    one.receive(2, append(logOf([1]), 0, 1, { term: 1, commit: 1 }));
+    one.receive(2, append(createLog([1]), 0, 1, { term: 1, commit: 1 }));
     expect(one.did("apply")).toEqual([]);
     one.persist();
     expect(one.did("apply").flatMap(({ entries }) => entries)).toMatchObject([{ index: 1 }]);
@@ -176,11 +176,11 @@ describe("replication", () => {
   it("etcd-io/raft, append ABA: a finished write to disk doesn't count for an entry that has replaced the written one", () => {
     const one = new LoneMember({ term: 1 });
     one.defersWrites = true;
-    one.receive(2, append(logOf([1, 1]), 0, 2, { term: 1, commit: 0 }));
-    one.receive(3, { kind: "heartbeat", term: term(2), round: 1, commit: at(0) });
-    one.receive(3, append(logOf([1, 2]), 0, 2, { term: 2, commit: 0 }));
+    one.receive(2, append(createLog([1, 1]), 0, 2, { term: 1, commit: 0 }));
+    one.receive(3, { kind: "heartbeat", term: term(2), round: 1, commit: logIndex(0) });
+    one.receive(3, append(createLog([1, 2]), 0, 2, { term: 2, commit: 0 }));
     one.persist(2); // on disk are the first leader's entries and the new term
-    one.receive(3, append(logOf([1, 2]), 2, 2, { term: 2, commit: 0 }));
+    one.receive(3, append(createLog([1, 2]), 2, 2, { term: 2, commit: 0 }));
     expect(appended(one).filter((outcome) => outcome.kind === "accepted" && outcome.match === 2)).toEqual([]);
     expect(one.status).toMatchObject({ last: { term: 2, index: 2 }, durable: 1 });
     one.persist();

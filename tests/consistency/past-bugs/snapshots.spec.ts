@@ -1,15 +1,15 @@
 import type { Configuration, LogIndex } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import { MemorySnapshotStorage, MemoryStateDisks } from "../../../libs/storage/testing/memory-snapshot-storage";
-import { logOf } from "../../../libs/raft/testing/log-fixtures";
-import { at, LoneMember, member, term } from "../../../libs/raft/testing/lone-member";
+import { createLog } from "../../../libs/raft/testing/log-fixtures";
+import { logIndex, LoneMember, member, term } from "../../../libs/raft/testing/lone-member";
 import { linesWith, RaftScene } from "./raft-scenario";
 
 const THREE: Configuration = { incoming: [1, 2, 3].map(member), outgoing: [], learners: [] };
 
 function offer(index: number, transfer: number, configuration = THREE, leaderTerm = 2) {
-  const chain = logOf(Array.from({ length: index }, () => 1)).at(-1)!.chain;
-  const snapshot = { term: term(1), index: at(index), chain, configuration };
+  const chain = createLog(Array.from({ length: index }, () => 1)).at(-1)!.chain;
+  const snapshot = { term: term(1), index: logIndex(index), chain, configuration };
   return { kind: "install-snapshot", term: term(leaderTerm), round: 1, transfer, snapshot } as const;
 }
 
@@ -26,7 +26,7 @@ describe("snapshots", () => {
     one.receive(2, offer(9, 3));
     expect(one.did("discard-snapshot")).toEqual([]);
     expect(one.did("install-snapshot")).toEqual([{ kind: "install-snapshot", transfer: 1, index: 5 }]);
-    one.step({ kind: "snapshot-installed", index: at(5) });
+    one.step({ kind: "snapshot-installed", index: logIndex(5) });
     expect(one.status).toMatchObject({ applied: 5, isStateIntact: true });
     one.receive(2, offer(9, 4)); // now the newer one may come
     expect(one.did("fetch-snapshot").at(-1)).toMatchObject({ transfer: 4 });
@@ -53,10 +53,10 @@ describe("snapshots", () => {
         batch.put("meta", Uint8Array.of(1), Uint8Array.of(9));
         batch.write({ sync: true });
       });
-      storage.seal(at(5), () => undefined);
+      storage.seal(logIndex(5), () => undefined);
       place.disk.crash(0);
       const decided = when === "afterwards";
-      const restarted = new MemorySnapshotStorage(place, at(decided ? 5 : 0));
+      const restarted = new MemorySnapshotStorage(place, logIndex(decided ? 5 : 0));
       const found = restarted.store.get("meta", Uint8Array.of(1));
       expect(found).toEqual(decided ? Uint8Array.of(9) : undefined);
       expect(place.sealed).toBeUndefined();
@@ -68,7 +68,7 @@ describe("snapshots", () => {
     const demoted = { incoming: [2, 3, 4].map(member), outgoing: [], learners: [member(1)] };
     one.receive(2, offer(5, 1, demoted));
     one.step({ kind: "snapshot-staged", transfer: 1 });
-    one.step({ kind: "snapshot-installed", index: at(5) });
+    one.step({ kind: "snapshot-installed", index: logIndex(5) });
     expect(one.status).toMatchObject({ applied: 5, configuration: demoted });
     one.tick(60);
     expect(one.status.role).toBe("follower");
@@ -79,18 +79,18 @@ describe("snapshots", () => {
     one.receive(2, offer(5, 1));
     one.step({ kind: "snapshot-staged", transfer: 1 });
     one.clear();
-    const later = logOf([1, 1, 1, 1, 1, 2]);
+    const later = createLog([1, 1, 1, 1, 1, 2]);
     one.receive(2, {
       kind: "append",
       term: term(2),
       round: 1,
-      previous: { term: term(1), index: at(5) },
+      previous: { term: term(1), index: logIndex(5) },
       previousChain: later[4]!.chain,
       entries: later.slice(5),
-      commit: at(6),
+      commit: logIndex(6),
     });
     expect(one.did("apply")).toEqual([]);
-    one.step({ kind: "snapshot-installed", index: at(5) });
+    one.step({ kind: "snapshot-installed", index: logIndex(5) });
     expect(one.did("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([6]);
   });
 

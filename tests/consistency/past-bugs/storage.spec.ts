@@ -1,10 +1,10 @@
-import { copyOf, VirtualTime } from "@quorate/base";
+import { copyBytes, VirtualTime } from "@quorate/base";
 import type { Configuration, Entry, LogIndex, MemberId } from "@quorate/raft";
 import { UNFOUNDED, type AppliedPosition } from "@quorate/state-machine";
 import { MemoryAnchorDisk } from "../../../libs/storage/testing/memory-anchor";
 import { MemoryKeyValueStore, StorageWriteError, type LogStorage, SlottedAnchor } from "@quorate/storage";
 import { MemoryLogDisk, MemoryLogStorage } from "../../../libs/storage/testing/memory-log-storage";
-import { logOf } from "../../../libs/raft/testing/log-fixtures";
+import { createLog } from "../../../libs/raft/testing/log-fixtures";
 import { LogWriterActor } from "../../../services/raft-node/src/log/log-writer-actor";
 import type { LogWriterReport } from "../../../services/raft-node/src/messages/log-writer-messages";
 import { AnchorKeeper } from "../../../services/raft-node/src/log/anchor-keeper";
@@ -79,7 +79,7 @@ class LogBench {
   }
 }
 
-const log = logOf([1, 1, 1, 1, 1]);
+const log = createLog([1, 1, 1, 1, 1]);
 
 describe("the log on disk", () => {
   it("nats-server #7564: an entry that is reported as written survives a power loss without a further sync", () => {
@@ -96,7 +96,7 @@ describe("the log on disk", () => {
     bench.write(log.slice(0, 3));
     bench.disk.failWrites(false);
     const before = bench.reports.length;
-    const replaced = logOf([1, 1, 2, 2]);
+    const replaced = createLog([1, 1, 2, 2]);
     expect(() => bench.write(replaced.slice(2, 3), 3)).toThrow(StorageWriteError);
     expect(() => bench.write(replaced.slice(3))).toThrow(StorageWriteError);
     expect(bench.reports.slice(before)).toEqual([]);
@@ -115,7 +115,7 @@ describe("the log on disk", () => {
       const changed = Uint8Array.from(row.value);
       changed[changed.length - 1]! ^= 1;
       const batch = store.batch();
-      batch.put("log", copyOf(row.key), changed);
+      batch.put("log", copyBytes(row.key), changed);
       batch.write({ sync: true });
     }
     const readAll = (): unknown => {

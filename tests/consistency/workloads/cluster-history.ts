@@ -12,7 +12,7 @@ import { LEASE_PREFIX, RecordedLeases, type LeaseLoadOptions } from "./recorded-
 import { RecordedLoad, type LoadOptions } from "./recorded-load";
 import { RecordedWatcher } from "./recorded-watcher";
 import { GrpcStoreClient, NatsStoreClient, type StoreClient } from "./store-client";
-import { changeOf } from "./store-messages";
+import { toChange } from "./store-messages";
 
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 const WITHIN_MS = 60_000;
@@ -166,7 +166,7 @@ export class ClusterHistory implements AsyncDisposable {
       watch.create({ ...EVERYTHING, startRevision: 1 });
       const hasCaughtUp = (): boolean => Number(watch.events.at(-1)?.kv?.modRevision) >= revision;
       await eventually(`a watch to read up to revision ${revision}`, { withinMs: WITHIN_MS }, hasCaughtUp);
-      return watch.events.map(changeOf);
+      return watch.events.map(toChange);
     } finally {
       watch.close();
     }

@@ -1,7 +1,7 @@
 import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/base";
 
 import type { StoreRequest, StoreResult, TxnStep, Version } from "../checkers/history";
-import { elementsOf, listText } from "../checkers/list-append/list-transactions";
+import { parseList, listText } from "../checkers/list-append/list-transactions";
 
 /** The kind of workload: requests for one key at a time, for several keys, or transactions on lists. */
 export type Mix = "register" | "txn" | "list-append";
@@ -67,7 +67,7 @@ function listRequest(prng: Prng, keys: readonly string[], name: string, seen: Se
   const written = randomChance(prng, 0.3) ? [] : chosen.filter(() => randomChance(prng, 0.7));
   const puts = written.map((key): TxnStep => {
     const added = Array.from({ length: randomInteger(prng, 1, 2) }, (_, index) => `${name}.${index}`);
-    return { kind: "put", key, value: listText([...elementsOf(seen.get(key)?.value ?? ""), ...added]) };
+    return { kind: "put", key, value: listText([...parseList(seen.get(key)?.value ?? ""), ...added]) };
   });
   return {
     kind: "txn",

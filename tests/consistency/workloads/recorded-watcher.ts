@@ -1,7 +1,7 @@
 import type { Change } from "../checkers/history";
 import type { WatchRecord } from "../checkers/watches";
 import { EtcdWatch } from "../../harness/etcd-watch";
-import { changeOf, seenEventOf } from "./store-messages";
+import { toChange, toSeenEvent } from "./store-messages";
 
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 /** Pause between two checks of the stream, and between two requests for progress. */
@@ -93,8 +93,8 @@ export class RecordedWatcher {
         record.progress.push({ revision, after: record.events.length });
       }
       for (const event of response.events) {
-        record.events.push(seenEventOf(event, responses));
-        const change = changeOf(event);
+        record.events.push(toSeenEvent(event, responses));
+        const change = toChange(event);
         if (change.revision > this.revision) this.onRevision(change.revision);
         this.log.push(change);
       }

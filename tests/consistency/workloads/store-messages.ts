@@ -1,4 +1,4 @@
-import { binaryString, bytesOfBinaryString } from "@quorate/base";
+import { binaryString, binaryStringToBytes } from "@quorate/base";
 import type { Event } from "@quorate/mvcc";
 import {
   etcdserverpb,
@@ -67,7 +67,7 @@ export function decodeStoreResponse(
   switch (request.kind) {
     case "range": {
       const { header, kvs } = pb.RangeResponse.decode(bytes);
-      return ok(header, { kind: "range", kvs: kvs.map(versionOf) });
+      return ok(header, { kind: "range", kvs: kvs.map(toVersion) });
     }
     case "put":
       return ok(pb.PutResponse.decode(bytes).header, { kind: "put" });
@@ -86,7 +86,7 @@ export function decodeStoreResponse(
   }
 }
 
-export function versionOf(kv: mvccpb.KeyValue.$Properties): Version {
+export function toVersion(kv: mvccpb.KeyValue.$Properties): Version {
   return {
     key: toBinaryString(kv.key),
     value: toBinaryString(kv.value),
@@ -98,7 +98,7 @@ export function versionOf(kv: mvccpb.KeyValue.$Properties): Version {
 }
 
 /** Converts events of a store into changes of a history. */
-export function changesOf(events: readonly Event[]): Change[] {
+export function toChanges(events: readonly Event[]): Change[] {
   return events.map(({ kind, main, kv }) => ({
     revision: main,
     key: binaryString(kv.key),
@@ -107,8 +107,8 @@ export function changesOf(events: readonly Event[]): Change[] {
 }
 
 /** Converts a watch event into a change. */
-export function changeOf({ type, kv }: mvccpb.Event.$Properties): Change {
-  const { key, value, lease, modRevision } = versionOf(kv ?? {});
+export function toChange({ type, kv }: mvccpb.Event.$Properties): Change {
+  const { key, value, lease, modRevision } = toVersion(kv ?? {});
   const isDelete = type === DELETE;
   return {
     revision: modRevision,
@@ -118,13 +118,13 @@ export function changeOf({ type, kv }: mvccpb.Event.$Properties): Change {
 }
 
 /** Converts a watch event, received in the response with this number. */
-export function seenEventOf(event: mvccpb.Event.$Properties, response: number): SeenEvent {
-  const { createRevision, version } = versionOf(event.kv ?? {});
+export function toSeenEvent(event: mvccpb.Event.$Properties, response: number): SeenEvent {
+  const { createRevision, version } = toVersion(event.kv ?? {});
   return {
-    ...changeOf(event),
+    ...toChange(event),
     createRevision,
     version,
-    ...(event.prevKv == null ? {} : { previous: versionOf(event.prevKv) }),
+    ...(event.prevKv == null ? {} : { previous: toVersion(event.prevKv) }),
     response,
   };
 }
@@ -144,16 +144,16 @@ function putMessage({
   lease,
 }: TxnStep & { readonly kind: "put" }): etcdserverpb.PutRequest.$Properties {
   return {
-    key: bytesOfBinaryString(key),
-    value: bytesOfBinaryString(value),
+    key: binaryStringToBytes(key),
+    value: binaryStringToBytes(value),
     ...(lease === undefined ? {} : { lease: wireId(leaseId(lease)) }),
   };
 }
 
 function spanMessage({ key, rangeEnd }: KeySpan): { key: Uint8Array; rangeEnd?: Uint8Array } {
   return {
-    key: bytesOfBinaryString(key),
-    ...(rangeEnd === undefined ? {} : { rangeEnd: bytesOfBinaryString(rangeEnd) }),
+    key: binaryStringToBytes(key),
+    ...(rangeEnd === undefined ? {} : { rangeEnd: binaryStringToBytes(rangeEnd) }),
   };
 }
 
@@ -170,10 +170,10 @@ function stepMessage(step: TxnStep): etcdserverpb.RequestOp.$Properties {
 
 function compareMessage({ key, target, equals }: Comparison): etcdserverpb.Compare.$Properties {
   const { CompareTarget } = pb.Compare;
-  const keyField = { key: bytesOfBinaryString(key) };
+  const keyField = { key: binaryStringToBytes(key) };
   switch (target) {
     case "value":
-      return { ...keyField, target: CompareTarget.VALUE, value: bytesOfBinaryString(equals) };
+      return { ...keyField, target: CompareTarget.VALUE, value: binaryStringToBytes(equals) };
     case "mod":
       return { ...keyField, target: CompareTarget.MOD, modRevision: equals };
     case "create":
@@ -185,7 +185,7 @@ function compareMessage({ key, target, equals }: Comparison): etcdserverpb.Compa
 
 function stepResultOf(response: etcdserverpb.ResponseOp): StepResult {
   if (response.responseRange)
-    return { kind: "range", kvs: (response.responseRange.kvs ?? []).map(versionOf) };
+    return { kind: "range", kvs: (response.responseRange.kvs ?? []).map(toVersion) };
   if (response.responseDeleteRange)
     return { kind: "delete", deleted: toNumber(response.responseDeleteRange.deleted) };
   return { kind: "put" };

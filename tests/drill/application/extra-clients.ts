@@ -55,7 +55,7 @@ export class ExtraClients implements AsyncDisposable {
   }
 
   /** Stops counting the client of etcd's API that knows only this machine, because its gateway has failed. */
-  excuseClientOf(machine: Machine): void {
+  ignoreClientOn(machine: Machine): void {
     this.#etcd.delete(machine);
   }
 

@@ -7,10 +7,10 @@ export interface Receipt {
   readonly revision?: number;
 }
 
-/** The data loss that a recovery command has announced: the writes after `keptRevision`, in a cluster that was down by the time `goneAt`. */
+/** The data loss that a recovery command has announced: the writes after `keptRevision`, in a cluster that was down by the time `downAt`. */
 export interface AnnouncedLoss {
   readonly keptRevision: number;
-  readonly goneAt: number;
+  readonly downAt: number;
 }
 
 /** The acknowledged writes of the application. */
@@ -22,7 +22,7 @@ export class Ledger {
     this.#receipts.push(receipt);
   }
 
-  announce({ keptRevision, goneAt }: AnnouncedLoss): void {
+  announce({ keptRevision, downAt: goneAt }: AnnouncedLoss): void {
     if (keptRevision === Infinity) return;
     const earlier = this.#receipts.filter(({ calledAt }) => calledAt < goneAt);
     // A write that returned before a kept write was called has a lower revision, so it must be kept too.

@@ -230,7 +230,7 @@ export function namesOf(machines: readonly Machine[]): string[] {
 }
 
 /** Reads from a command's output after which revision writes may be lost. Returns `Infinity` if it announces no loss. */
-export function keptRevisionIn(output: string): number {
+export function parseKeptRevision(output: string): number {
   const losses = output.matchAll(/^(?:May be lost|LOST): .*?after revision (\d+)/gm);
   return Math.min(...[...losses].map(([, revision]) => Number(revision)));
 }

@@ -133,7 +133,7 @@ export class Profile {
 
   #fileFlags(member: string, files: Readonly<Record<string, string>>): string[] {
     return Object.entries(files).map(
-      ([flag, file]) => `--${flag}-file=${this.certificates.ofMember(member, file)}`,
+      ([flag, file]) => `--${flag}-file=${this.certificates.memberFile(member, file)}`,
     );
   }
 }

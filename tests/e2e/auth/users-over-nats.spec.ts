@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { prefix, QuorateClient } from "@quorate/client";
 
 import { run } from "../../harness/child-process";
-import { BrokerProbe, textOf, type Attempt } from "../../harness/broker-probe";
+import { BrokerProbe, describeAttempt, type Attempt } from "../../harness/broker-probe";
 import { eventually } from "../../harness/eventually";
 import { GuardedApplication } from "../../harness/guarded-application";
 import { GuardedCluster } from "../../harness/guarded-cluster";
@@ -217,7 +217,7 @@ describe.each([
         (subject) => ({ operation: "subscribe", subject: `${inside}.${subject}`, queue: "none" }) as const,
       ),
     ];
-    expect(await probe.denied(attempts)).toEqual(attempts.map(textOf));
+    expect(await probe.denied(attempts)).toEqual(attempts.map(describeAttempt));
   });
 
   it("lets no application hear the responses to others", async () => {
@@ -225,7 +225,7 @@ describe.each([
     const inboxes = ["_INBOX.>", `quorate.${place.cluster}.inbox.>`, `quorate.${place.cluster}.inbox.*.>`];
     const attempts = inboxes.map((subject) => ({ operation: "subscribe", subject, queue: "none" }) as const);
     const hasSecret = place.brokerCredentials !== undefined;
-    expect(await probe.denied(attempts)).toEqual(attempts.map(textOf));
+    expect(await probe.denied(attempts)).toEqual(attempts.map(describeAttempt));
     if (hasSecret) await expect(BrokerProbe.connect(place.brokerUrl)).rejects.toThrow(/authorization/i);
   });
 

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { BackupRepository, chainTo, linksOf, openBlobStore, type Manifest } from "@quorate/backup";
+import { BackupRepository, chainTo, chainLinksById, openBlobStore, type Manifest } from "@quorate/backup";
 import { prefix, QuorateClient } from "@quorate/client";
 
 import { run } from "../../harness/child-process";
@@ -245,7 +245,7 @@ describe("a continuous backup", () => {
     await members.stop("m1");
     await members.wipe("m1");
     const backups: readonly Manifest[] = await listed();
-    expect([linksOf(backups).size, backups.filter(({ kind }) => kind === "full").length]).toEqual([
+    expect([chainLinksById(backups).size, backups.filter(({ kind }) => kind === "full").length]).toEqual([
       backups.length,
       1,
     ]);

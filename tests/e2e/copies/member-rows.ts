@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { systemClock } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import { metaRowOf } from "@quorate/state-machine";
+import { metaRowKind } from "@quorate/state-machine";
 import { StateChunks } from "@quorate/state-source";
 import { BrokerConnection } from "../../../services/quorate/src/admin/backup/broker-connection";
 
@@ -25,7 +25,7 @@ export async function rowsOf(
   for await (const { columns } of state.chunks())
     for (const { column, keys, values } of columns)
       for (const [at, key] of keys.entries()) {
-        const place = column === "meta" ? (metaRowOf(key) ?? text(key)) : column;
+        const place = column === "meta" ? (metaRowKind(key) ?? text(key)) : column;
         rows.set(place, [...(rows.get(place) ?? []), `${text(key)} ${text(values[at]!)}`]);
       }
   return rows;

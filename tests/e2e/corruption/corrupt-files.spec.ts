@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { run, type Finished } from "../../harness/child-process";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
-import { leaderOf, memberAt, settledMemberStates } from "../../harness/member-states";
+import { leaderOf, waitForAppliedIndex, settledMemberStates } from "../../harness/member-states";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 import { corruptData, putBack, type Corruption } from "./disk-corruption";
@@ -217,13 +217,13 @@ describe("a cluster of three with corrupt disks", () => {
   }
 
   async function caughtUp(name: string): Promise<void> {
-    const { appliedIndex } = await memberAt(
+    const { appliedIndex } = await waitForAppliedIndex(
       cluster,
       await leaderOf(cluster, recoveryMaxMs),
       0,
       recoveryMaxMs,
     );
-    await memberAt(cluster, name, appliedIndex, recoveryMaxMs);
+    await waitForAppliedIndex(cluster, name, appliedIndex, recoveryMaxMs);
   }
 
   async function restart(name: string): Promise<void> {

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { cp, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { createHash } from "node:crypto";
 import { join } from "node:path";
-import { DatabaseReader, readAtOf } from "@quorate/etcd-data";
+import { DatabaseReader, readFromMemory } from "@quorate/etcd-data";
 import type { etcdserverpb } from "@quorate/protocol";
 
 import { ControlPlane, missingPrograms } from "../../compatibility/clients/kubernetes/control-plane";
@@ -101,7 +101,7 @@ async function digestOf(directory: string): Promise<string> {
   for (const name of (await readdir(directory, { recursive: true })).sort()) {
     if (!/\.(?:snap|wal)$|(?:^|[./])db$/.test(name)) continue;
     const bytes = await readFile(join(directory, name));
-    const meta = name.endsWith("db") ? new DatabaseReader({ readAt: readAtOf(bytes) }).meta : undefined;
+    const meta = name.endsWith("db") ? new DatabaseReader({ readAt: readFromMemory(bytes) }).meta : undefined;
     hash.update(name).update(bytes.subarray(0, meta && meta.highWater * meta.pageBytes));
   }
   return hash.digest("hex");

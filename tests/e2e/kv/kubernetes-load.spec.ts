@@ -5,7 +5,7 @@ import { EtcdWatch } from "../../harness/etcd-watch";
 import { eventually } from "../../harness/eventually";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { Compactor } from "../../consistency/workloads/kubernetes/compactor";
-import { ObjectStore, objectOf, prefixEnd } from "../../consistency/workloads/kubernetes/object-store";
+import { ObjectStore, toStoredObject, prefixEnd } from "../../consistency/workloads/kubernetes/object-store";
 import { WatchCache } from "../../consistency/workloads/kubernetes/watch-cache";
 import { generationOf, manifest, write, type ApiServer } from "../../consistency/workloads/kubernetes/writers";
 
@@ -172,7 +172,7 @@ describe("a cluster under two Kubernetes API servers", () => {
     await eventually("the events to be gone", { withinMs: WITHIN_MS }, () => watch.events.length >= 400);
     const deleted = watch.events.filter(({ type }) => type === 1);
     expect(new Set(deleted.map(({ kv }) => Number(kv?.modRevision))).size).toBe(1);
-    expect(deleted.map(({ prevKv }) => objectOf(prevKv ?? {}).key).toSorted()).toEqual(keys.toSorted());
+    expect(deleted.map(({ prevKv }) => toStoredObject(prevKv ?? {}).key).toSorted()).toEqual(keys.toSorted());
     watch.close();
   }, 60_000);
 

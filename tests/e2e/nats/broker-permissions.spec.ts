@@ -4,7 +4,7 @@ import type { MemberId, Term } from "@quorate/raft";
 import { encodeLeaderNotice, Subjects } from "@quorate/wire";
 
 import { SUBJECT_SAMPLES } from "../../../libs/wire/testing/subject-samples";
-import { BrokerProbe, textOf, type Attempt } from "../../harness/broker-probe";
+import { BrokerProbe, describeAttempt, type Attempt } from "../../harness/broker-probe";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { GuardedCluster } from "../../harness/guarded-cluster";
@@ -126,7 +126,7 @@ describe("a cluster on a broker with permissions", () => {
       { operation: "subscribe", subject, queue: "none" },
       { operation: "subscribe", subject, queue: "mine" },
     ]);
-    expect(await client.denied(attempts)).toEqual(attempts.map(textOf));
+    expect(await client.denied(attempts)).toEqual(attempts.map(describeAttempt));
     expect(violations(before)).toHaveLength(attempts.length);
   });
 
@@ -144,7 +144,7 @@ describe("a cluster on a broker with permissions", () => {
       { operation: "publish", subject: subjects.leader, payload: notice },
       { operation: "publish", subject: subjects.raft(0xa1n, 0xa2n), payload: notice },
     ];
-    expect(await client.denied(forged)).toEqual(forged.map(textOf));
+    expect(await client.denied(forged)).toEqual(forged.map(describeAttempt));
     const before = violations().length;
     // The gateway has more permissions than a client, and members would trust a response from it on one of these
     // subjects.
@@ -164,7 +164,7 @@ describe("a cluster on a broker with permissions", () => {
       { operation: "subscribe", subject: subjects.raftFromAny(0xa1n), queue: "none" },
       { operation: "subscribe", subject: subjects.raftFromAny(0xa2n), queue: "shared" },
     ];
-    expect(await node.denied(asAnother)).toEqual(asAnother.map(textOf));
+    expect(await node.denied(asAnother)).toEqual(asAnother.map(describeAttempt));
     await using gateway = await BrokerProbe.connect(
       cluster.brokerUrl,
       cluster.credentials("gateway-gateway1"),
@@ -174,7 +174,7 @@ describe("a cluster on a broker with permissions", () => {
       { operation: "subscribe", subject: subjects.raftFromAny(0xa2n), queue: "none" },
       { operation: "publish", subject: subjects.feed(0xa1n) },
     ];
-    expect(await gateway.denied(asMember)).toEqual(asMember.map(textOf));
+    expect(await gateway.denied(asMember)).toEqual(asMember.map(describeAttempt));
   });
 
   it("ends a process with another process's credential, and names the missing permission", async () => {

@@ -3,7 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { prefix, QuorateClient, type ConnectOptions } from "@quorate/client";
 import { parseClusterName } from "@quorate/protocol";
-import { loginOf } from "@quorate/transport-nats";
+import { inboxTokenForKey } from "@quorate/transport-nats";
 import { brokerPermissions, type BrokerRole } from "@quorate/wire";
 import { connect } from "nats";
 import { CapturedOutput, killAndWait, run, succeed } from "../../harness/child-process";
@@ -91,7 +91,7 @@ it("the four services, a command and the library go on under new keys, in operat
       const { key, publicKey } = operator.user("QUORATE");
       const { publish, subscribe } = brokerPermissions(parseClusterName("prod"), {
         roles: [role],
-        user: isNamed ? role : loginOf(publicKey),
+        user: isNamed ? role : inboxTokenForKey(publicKey),
       });
       const permissions = {
         pub: { allow: publish },

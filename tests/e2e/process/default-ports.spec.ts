@@ -7,7 +7,7 @@ import { run, type Finished } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { KeptProcess } from "../../harness/supervised-process";
 import { writeCertificates } from "../../harness/kubeadm-members";
-import { gainsOfOutsider, listenersOf } from "../../harness/listeners";
+import { probeWithoutCredentials, listenersOf } from "../../harness/listeners";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";
 
@@ -118,7 +118,7 @@ const isRootOnLinux = process.platform === "linux" && process.getuid?.() === 0;
     expect(unix.filter(({ address }) => !address.startsWith(machine.path))).toEqual([]);
     const addresses = tcp.map(({ address }) => address);
     expect(addresses).toContain("127.0.0.1:4222");
-    const gains = await gainsOfOutsider(addresses, SECRET, machine.enter);
+    const gains = await probeWithoutCredentials(addresses, SECRET, machine.enter);
     const open = addresses.flatMap((address, at) =>
       gains[at]!.length === 0 ? [] : [[address.split(":").at(-1)!, gains[at]!.join(", ")] as const],
     );

@@ -7,7 +7,7 @@ import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
 import { KeptProcess } from "../../harness/supervised-process";
 import { kubeadmFlags, writeCertificates } from "../../harness/kubeadm-members";
-import { gainsOfOutsider, listenersOf } from "../../harness/listeners";
+import { probeWithoutCredentials, listenersOf } from "../../harness/listeners";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";
@@ -130,7 +130,7 @@ const SETUPS: readonly (readonly [string, (local: Localize, directory: string) =
 
       const listeners = listenersOf(member.pid!);
       expect(listeners.filter(({ kind }) => kind !== "tcp")).toEqual([]);
-      const gains = await gainsOfOutsider(
+      const gains = await probeWithoutCredentials(
         listeners.map(({ address }) => address),
         { cluster, ...secret },
       );
@@ -167,7 +167,7 @@ const SETUPS: readonly (readonly [string, (local: Localize, directory: string) =
     const { cluster } = JSON.parse(readFileSync(join(dataDir, "member.json"), "utf8")) as { cluster: string };
     const untilPeerGives = (gains: string): Promise<unknown> =>
       eventually(`the peer URL to give "${gains}"`, within, async () => {
-        const [found] = await gainsOfOutsider([peer], { cluster, key: "/secret", value: "hunter2" });
+        const [found] = await probeWithoutCredentials([peer], { cluster, key: "/secret", value: "hunter2" });
         return found!.join() === gains;
       });
 

@@ -6,7 +6,7 @@ import { parseClusterName } from "@quorate/protocol";
 import { testCertificate, testKey } from "@quorate/testing";
 import { Subjects } from "@quorate/wire";
 
-import { BrokerProbe, textOf, type Attempt } from "../../harness/broker-probe";
+import { BrokerProbe, describeAttempt, type Attempt } from "../../harness/broker-probe";
 import { run, type Finished } from "../../harness/child-process";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { findProgram } from "../../harness/etcd-server";
@@ -171,7 +171,7 @@ describe("members that are a process each, with a broker of their own", () => {
       { operation: "subscribe", subject: subjects.feed(id), queue: "none" },
       { operation: "subscribe", subject: ">", queue: "none" },
     ];
-    expect(await probe.denied(inside)).toEqual(inside.map(textOf));
+    expect(await probe.denied(inside)).toEqual(inside.map(describeAttempt));
 
     // Applications lack these permissions. Users who can read the member's directory have them.
     const credentialsFile = join(members.planOf("m1").dataDir, "broker", "admin.nkey");

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { QuorateClient } from "@quorate/client";
-import { problemsOf, type Overview } from "@quorate/inspection";
+import { findProblems, type Overview } from "@quorate/inspection";
 import { run } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
@@ -63,7 +63,7 @@ describe("a queue in operation", () => {
     const problems = async (): Promise<string[]> => {
       const response = await fetch(`http://${address}/v3/inspection/overview`, { method: "POST", body: "{}" });
       const overview = JSON.parse(((await response.json()) as { json: string }).json) as Overview;
-      return problemsOf(overview).flatMap(({ subject, text }) => (subject === "queue" ? text : []));
+      return findProblems(overview).flatMap(({ subject, text }) => (subject === "queue" ? text : []));
     };
     expect(await problems()).toEqual(["shop/mails has 1 dead job"]);
 

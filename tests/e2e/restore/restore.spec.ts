@@ -20,7 +20,7 @@ import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { EtcdWatch } from "../../harness/etcd-watch";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
-import { leaderOf, memberAt } from "../../harness/member-states";
+import { leaderOf, waitForAppliedIndex } from "../../harness/member-states";
 import { NamedNodes } from "../../harness/named-nodes";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -39,8 +39,8 @@ async function backUp(
   parent?: Manifest,
 ): Promise<Manifest> {
   // The member may be a follower, which applies an acknowledged write later than the leader.
-  const leader = await memberAt(cluster, await leaderOf(cluster, 10_000), 0, 10_000);
-  await memberAt(cluster, "n2", leader.appliedIndex, 10_000);
+  const leader = await waitForAppliedIndex(cluster, await leaderOf(cluster, 10_000), 0, 10_000);
+  await waitForAppliedIndex(cluster, "n2", leader.appliedIndex, 10_000);
   const { memberId = "" } = cluster.process("n2");
   const member = BigInt(`0x${memberId}`) as MemberId;
   await using transport = await NatsTransport.connect(

@@ -37,8 +37,8 @@ async function renewEverything(scene: Scene): Promise<void> {
   const { issued, listeners, peerListeners = [], reload = () => undefined } = scene;
   const first = issued.copyFor("app");
   const firstPeer = peerListeners.map(({ member }) => ({
-    cert: readFileSync(issued.ofMember(member, "peer.crt")),
-    key: readFileSync(issued.ofMember(member, "peer.key")),
+    cert: readFileSync(issued.memberFile(member, "peer.crt")),
+    key: readFileSync(issued.memberFile(member, "peer.key")),
   }))[0];
   /** Whether each listener shows the certificate in its file to this client. */
   const isServed = async (client: string): Promise<boolean> => {
@@ -46,17 +46,17 @@ async function renewEverything(scene: Scene): Promise<void> {
     const shown = await Promise.all([
       ...listeners.map(async (each) => ({
         shown: await certificateShownTo(pair, each),
-        file: issued.ofMember(each.member, "server.crt"),
+        file: issued.memberFile(each.member, "server.crt"),
       })),
       ...peerListeners.map(async (each) => ({
         shown: await certificateShownTo(
           {
-            cert: readFileSync(issued.ofMember(each.member, "peer.crt")),
-            key: readFileSync(issued.ofMember(each.member, "peer.key")),
+            cert: readFileSync(issued.memberFile(each.member, "peer.crt")),
+            key: readFileSync(issued.memberFile(each.member, "peer.key")),
           },
           each,
         ),
-        file: issued.ofMember(each.member, "peer.crt"),
+        file: issued.memberFile(each.member, "peer.crt"),
       })),
     ]);
     return shown.every((each) => each.shown === readFileSync(each.file, "utf8"));
@@ -113,19 +113,19 @@ describe("certificates, keys and CAs are renewed without a failed request or a l
         ...["--listen-nats-url", natsUrlOf(name)],
         ...[
           "--cert-file",
-          issued.ofMember(name, "server.crt"),
+          issued.memberFile(name, "server.crt"),
           "--key-file",
-          issued.ofMember(name, "server.key"),
+          issued.memberFile(name, "server.key"),
         ],
-        ...["--trusted-ca-file", issued.ofMember(name, "ca.crt")],
-        ...["--client-crl-file", issued.ofMember(name, "revoked.crl")],
+        ...["--trusted-ca-file", issued.memberFile(name, "ca.crt")],
+        ...["--client-crl-file", issued.memberFile(name, "revoked.crl")],
         ...[
           "--peer-cert-file",
-          issued.ofMember(name, "peer.crt"),
+          issued.memberFile(name, "peer.crt"),
           "--peer-key-file",
-          issued.ofMember(name, "peer.key"),
+          issued.memberFile(name, "peer.key"),
         ],
-        ...["--peer-trusted-ca-file", issued.ofMember(name, "peer-ca.crt")],
+        ...["--peer-trusted-ca-file", issued.memberFile(name, "peer-ca.crt")],
         // The brokers of the others listen at their peer URLs themselves.
         name === "m3" ? "--peer-cert-allowed-hostname=127.0.0.1" : "--peer-skip-client-san-verification",
       );
@@ -164,7 +164,7 @@ describe("certificates, keys and CAs are renewed without a failed request or a l
     const [address, natsUrl] = [`127.0.0.1:${clientPort}`, `tls://127.0.0.1:${brokerPort}`];
     const config = join(directory.path, "broker.conf");
     const files = (["cert_file", "key_file", "ca_file"] as const).map((name, at) => {
-      return `${name}: "${issued.ofMember("broker", ["server.crt", "server.key", "ca.crt"][at]!)}"`;
+      return `${name}: "${issued.memberFile("broker", ["server.crt", "server.key", "ca.crt"][at]!)}"`;
     });
     writeFileSync(
       config,
@@ -208,9 +208,9 @@ describe("certificates, keys and CAs are renewed without a failed request or a l
         "kv-gateway",
         "gateway",
         ...["--listen-client-urls", `https://${address}`, "--advertise-client-urls", `https://${address}`],
-        ...["--cert-file", issued.ofMember("gateway", "server.crt")],
-        ...["--key-file", issued.ofMember("gateway", "server.key")],
-        ...["--trusted-ca-file", issued.ofMember("gateway", "ca.crt")],
+        ...["--cert-file", issued.memberFile("gateway", "server.crt")],
+        ...["--key-file", issued.memberFile("gateway", "server.key")],
+        ...["--trusted-ca-file", issued.memberFile("gateway", "ca.crt")],
       );
       await renewEverything({
         issued,

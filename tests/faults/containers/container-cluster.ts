@@ -1,6 +1,6 @@
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
-import { leaderOf, memberAt } from "../../harness/member-states";
+import { leaderOf, waitForAppliedIndex } from "../../harness/member-states";
 import type { AddressedCluster, ClusterProcess } from "../../harness/quorate-cluster";
 import { untilWritable } from "../../harness/until-writable";
 import type { ClusterContainer } from "./cluster-container";
@@ -71,7 +71,7 @@ export class ContainerCluster implements AddressedCluster, AsyncDisposable {
 
   /** The newest term that the leader knows. */
   async term(): Promise<number> {
-    return (await memberAt(this, await this.leader(), 0, WHOLE_WITHIN_MS)).term;
+    return (await waitForAppliedIndex(this, await this.leader(), 0, WHOLE_WITHIN_MS)).term;
   }
 
   /** Creates the containers of the cluster, all at once. */
@@ -117,8 +117,8 @@ export class ContainerCluster implements AddressedCluster, AsyncDisposable {
    */
   async untilWhole(withinMs = WHOLE_WITHIN_MS): Promise<void> {
     await Promise.all(this.namesOf("kv-gateway").map((name) => untilWritable(this.address(name), withinMs)));
-    const { appliedIndex } = await memberAt(this, await this.leader(), 0, withinMs);
-    await Promise.all(this.members.map((name) => memberAt(this, name, appliedIndex, withinMs)));
+    const { appliedIndex } = await waitForAppliedIndex(this, await this.leader(), 0, withinMs);
+    await Promise.all(this.members.map((name) => waitForAppliedIndex(this, name, appliedIndex, withinMs)));
   }
 
   /**

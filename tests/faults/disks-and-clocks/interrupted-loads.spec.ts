@@ -9,7 +9,7 @@ import { diskFaultsEnvironment, startRecordingSyncs, release, stallSyncs, syncsD
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
-import { losePower, takeForDurable } from "../../harness/power-loss";
+import { losePower, markAllDurable } from "../../harness/power-loss";
 import { describeWithPreloading } from "../../harness/preloaded-library";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
 
@@ -100,7 +100,7 @@ describeWithPreloading("a load that is killed, or loses power,", () => {
         snapshot,
         ...identityOf(target),
       ]);
-      takeForDurable(dataDir);
+      markAllDurable(dataDir);
       target.start("m1");
       await untilSyncs(dataDir, syncs, () => target.logOf("m1").includes("serving client requests"));
       await target.kill("m1");
@@ -126,7 +126,7 @@ async function onFaultyDisk(): Promise<MemberCluster> {
   const { dataDir, flags } = target.planOf("m1");
   target.replan("m1", { flags, environment: diskFaultsEnvironment(dirname(dataDir)) });
   mkdirSync(dataDir, { mode: 0o700 });
-  takeForDurable(dataDir);
+  markAllDurable(dataDir);
   startRecordingSyncs(dataDir);
   stallSyncs(dataDir, { eachMs: SYNC_MS });
   return target;

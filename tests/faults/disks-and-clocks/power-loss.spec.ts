@@ -7,7 +7,7 @@ import { LoadedCluster } from "../../e2e/support/loaded-cluster";
 import { lieAboutSyncs, release, stallSyncs } from "../../harness/disk-faults";
 import { eventually } from "../../harness/eventually";
 import { cutPower, diskOf, onFaultyDisks } from "../../harness/faulty-disks";
-import { takeForDurable } from "../../harness/power-loss";
+import { markAllDurable } from "../../harness/power-loss";
 import { describeWithPreloading } from "../../harness/preloaded-library";
 
 const withinMs = 40_000;
@@ -60,7 +60,7 @@ describeWithPreloading("the power of all members", () => {
     const disk = diskOf(cluster, "n1");
     await cluster.tell("kill", "n1");
     rmSync(join(disk, "state"), { recursive: true });
-    takeForDurable(disk);
+    markAllDurable(disk);
     await cluster.tell("start", "n1");
     const load = scene.load("anew/", 2); // many entries
     await load.untilAcknowledged(400, withinMs);

@@ -1,4 +1,4 @@
-import { portUseOf } from "../../harness/listeners";
+import { portOwnershipTest } from "../../harness/listeners";
 import type { MemberCluster } from "../../harness/member-cluster";
 import type { Operator } from "../../harness/operator";
 import { SecuredMembers } from "../../harness/secured-members";
@@ -69,7 +69,7 @@ export class MemberSite implements Site, AsyncDisposable {
   }
 
   async cutOff(name: string): Promise<Disposable> {
-    const usesPort = portUseOf(this.members.pidOf(name)!);
+    const usesPort = portOwnershipTest(this.members.pidOf(name)!);
     for (const [port, link] of this.links) {
       const { peerUrl, environment } = this.members.planOf(name);
       const isOwn = [new URL(peerUrl).port, environment?.["QUORATE_DIRECT_CONNECTIONS"]].includes(`${port}`);

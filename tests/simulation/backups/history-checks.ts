@@ -43,6 +43,6 @@ export function checkFullBackup(world: World, { settings }: AgentView, backup: T
   const previous = [...world.ledger.backups.values()].findLast(
     (other) => other !== backup && other.manifest.kind === "full" && other.state.life === backup.state.life,
   );
-  if (previous && previous.at > world.disturbedAt + CALM_MS / 2 && periodOf(previous) === periodOf(backup))
+  if (previous && previous.completedAt > world.lastAccidentAt + CALM_MS / 2 && periodOf(previous) === periodOf(backup))
     world.report(`the full backup ${backup.id} follows ${previous.id} without a reason`);
 }

@@ -1,5 +1,5 @@
 /** The ground truth about backups: what each really contains, and which can be restored. It shares no code with the product's search for chains. */
-import { decodeManifest, partsOfName, type BackupKey, type Manifest } from "@quorate/backup";
+import { decodeManifest, parseBackupName, type BackupKey, type Manifest } from "@quorate/backup";
 import type { AgentView } from "./participants";
 import { directoryOf, type Target } from "./target";
 import type { State } from "./truth";
@@ -14,7 +14,7 @@ export interface TrueBackup {
   /** The branch to which its agent has assigned it. */
   readonly rollbacks: number;
   /** The simulated time at which the backup was complete, without skipped time. */
-  readonly at: number;
+  readonly completedAt: number;
   /** The id of the agent that made the backup. */
   readonly maker: string;
   /** How far its agent's clock was ahead, in milliseconds. */
@@ -46,7 +46,7 @@ export class Ledger {
    */
   recordBlob({ site, id: agentId }: AgentView, name: string, at: number): TrueBackup | undefined {
     this.#written.set(name, this.target.blobs.get(name)!.bytes);
-    const { id = "", part } = partsOfName(name) ?? {};
+    const { id = "", part } = parseBackupName(name) ?? {};
     if (part !== "manifest") return undefined;
     const manifest = decodeManifest(id, this.#written.get(name)!, undefined);
     const { stream, revision, appliedIndex, branch } = manifest;
@@ -68,7 +68,7 @@ export class Ledger {
       manifest,
       state,
       rollbacks,
-      at,
+      completedAt: at,
       maker: agentId,
       sizes,
       clockErrorMs: site.clockErrorMs,
@@ -80,7 +80,7 @@ export class Ledger {
 
   /** The backups that have a manifest, intact or not. */
   get stored(): TrueBackup[] {
-    return [...this.backups.values()].filter((backup) => this.target.blobs.has(blobOf(backup, "manifest")));
+    return [...this.backups.values()].filter((backup) => this.target.blobs.has(blobName(backup, "manifest")));
   }
 
   /** The backups whose manifests and data can be read. */
@@ -96,7 +96,7 @@ export class Ledger {
 
   /** Whether a blob can be read with the agents' key file. */
   isIntact(backup: TrueBackup, part: string): boolean {
-    const name = blobOf(backup, part);
+    const name = blobName(backup, part);
     const keyId = backup.manifest.encryption?.keyId;
     const blob = this.target.blobs.get(name);
     const hasKey =
@@ -114,18 +114,18 @@ export class Ledger {
   }
 }
 
-export function blobOf({ directory }: TrueBackup, part: string): string {
+export function blobName({ directory }: TrueBackup, part: string): string {
   return `${directory}/${part}`;
 }
 
 /** Returns those of `backups` that can be restored, because their whole chain is in `backups`. */
-export function restorableOf(backups: readonly TrueBackup[]): Set<TrueBackup> {
+export function findRestorable(backups: readonly TrueBackup[]): Set<TrueBackup> {
   const restorable = new Map<string, TrueBackup>();
   /** For each stream, the last log entry that is reached so far. */
   const reached = new Map<string, number>();
   const isFull = ({ manifest }: TrueBackup): number => Number(manifest.kind === "full");
   for (const backup of backups.toSorted(
-    (a, b) => a.state.index - b.state.index || isFull(b) - isFull(a) || a.at - b.at,
+    (a, b) => a.state.index - b.state.index || isFull(b) - isFull(a) || a.completedAt - b.completedAt,
   )) {
     const { kind, parent, stream, appliedIndex } = backup.manifest;
     const isReached = stream

@@ -18,7 +18,7 @@ import {
   type NodeStatus,
 } from "@quorate/wire";
 import type { ScriptedMemory } from "../../../services/backup-agent/testing/scripted-memory";
-import { rowsOf } from "./rows";
+import { toSnapshotRows } from "./rows";
 import type { State } from "./truth";
 
 /** The name of every simulated cluster. */
@@ -84,7 +84,7 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
     const { transfer, sequence, since } = request;
     if (sequence > 0 || views.busy.has(member)) return encodeSnapshotGone(transfer, sequence);
     views.sent(state);
-    const columns = rowsOf(state, since);
+    const columns = toSnapshotRows(state, since);
     const rows = encodeSnapshotRows(columns);
     const summary = {
       ...{ rows: columns.flatMap(({ keys }) => keys).length, bytes: rows.length },

@@ -1,4 +1,4 @@
-import { partsOfName } from "@quorate/backup";
+import { parseBackupName } from "@quorate/backup";
 import type { AgentView, AgentObserver } from "./participants";
 import { checkBranch, checkFullBackup, checkRollbackWarning } from "./history-checks";
 import { checkDeletion } from "./removal-checks";
@@ -53,7 +53,7 @@ export class Observer implements AgentObserver {
   }
 
   deleting(agent: AgentView, name: string): void {
-    const { id = "", part } = partsOfName(name) ?? {};
+    const { id = "", part } = parseBackupName(name) ?? {};
     if (part === "manifest") {
       this.world.trace(`  ${agent.name} deletes ${id}`);
       this.#ownersOf(name).add(agent);
@@ -72,7 +72,7 @@ export class Observer implements AgentObserver {
   }
 
   #ownersOf(name: string): Set<AgentView> {
-    const { id = "" } = partsOfName(name) ?? {};
+    const { id = "" } = parseBackupName(name) ?? {};
     if (!this.#owners.has(id)) this.#owners.set(id, new Set());
     return this.#owners.get(id)!;
   }

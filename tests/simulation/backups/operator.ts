@@ -18,7 +18,7 @@ import { AccessChoiceError, chooseAccess, type AccessSide } from "@quorate/resto
 import { judgeInitialPlan } from "../../../services/raft-node/src/startup/restore/later-backups";
 import { CLUSTER } from "./members";
 import type { SiteView } from "./participants";
-import { replay, trueAccessOf } from "./rows";
+import { replay, toTrueAccess } from "./rows";
 import type { Target } from "./target";
 import type { Data } from "./truth";
 import type { World } from "./world";
@@ -112,7 +112,7 @@ export class Operator {
       const chosen = await chooseAccess(repository, wish, plan, usersFrom);
       const state = { backups: readChain(repository, point), revision: point.revision };
       const { last, access } = await replay(state, world.writes);
-      return { plan, last, access: chosen === undefined ? access : trueAccessOf(chosen) };
+      return { plan, last, access: chosen === undefined ? access : toTrueAccess(chosen) };
     };
     const judged = await judgeTarget(repository, wish, this.#remembered, NO_WAIT);
     return await readJudged(judged, this.#remembered, work, () =>

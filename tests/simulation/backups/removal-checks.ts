@@ -1,8 +1,8 @@
 /** An agent removes only backups of its own history, breaks no chain, and never removes the last one. */
-import { partsOfName } from "@quorate/backup";
+import { parseBackupName } from "@quorate/backup";
 import { supersedes } from "@quorate/lineage";
 import type { AgentView } from "./participants";
-import { blobOf, isMerged, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
+import { blobName, isMerged, newestRevisionOf, findRestorable, type TrueBackup } from "./ledger";
 import { directoryOf } from "./target";
 import type { Life } from "./truth";
 import { DAY, NOTICE_MS, SECOND } from "./times";
@@ -15,7 +15,7 @@ const MERGED_MS = 30 * SECOND;
 /** @param isOwner The agent has written this blob, or has deleted its manifest. */
 export function checkDeletion(world: World, agent: AgentView, name: string, isOwner: boolean): void {
   const { target, ledger } = world;
-  const { id, part } = partsOfName(name) ?? {};
+  const { id, part } = parseBackupName(name) ?? {};
   // The marker blobs in a directory of segments contain no data. If they are deleted too early, a restore shows it.
   if (id === undefined) return;
   if (part === "manifest") return checkRemoval(world, agent, ledger.backups.get(id)!);
@@ -37,7 +37,7 @@ function checkRemoval(world: World, agent: AgentView, backup: TrueBackup): void 
   if (isMerged(backup, usable)) {
     // The merged backup has expired too if retention dropped this segment just as the merge ended.
     backup.isExpired = usable.some(
-      (other) => other !== backup && endsWithSegment(other, backup) && now - other.at < MERGED_MS,
+      (other) => other !== backup && endsWithSegment(other, backup) && now - other.completedAt < MERGED_MS,
     );
     return world.count("a merged piece is removed");
   }
@@ -55,20 +55,20 @@ function checkRemoval(world: World, agent: AgentView, backup: TrueBackup): void 
     return world.report(`${name} deletes ${backup.id}, which is of another history`);
   // No agent can know of corruption that has come after its last listing.
   if (world.corruptAt >= access.listedAt && now - world.corruptAt <= NOTICE_MS) return;
-  const before = restorableOf(usable);
-  const after = restorableOf(usable.filter((other) => other !== backup));
+  const before = findRestorable(usable);
+  const after = findRestorable(usable.filter((other) => other !== backup));
   for (const other of before) {
     if (other === backup || after.has(other) || isLeftOver(other)) continue;
     // The target has no locks. If this breaks a backup that another agent has just added, that agent must handle it like any other loss.
-    if (other.maker !== agent.id && other.at >= access.listedAt) {
-      world.corruptAt = world.disturbedAt = now;
+    if (other.maker !== agent.id && other.completedAt >= access.listedAt) {
+      world.corruptAt = world.lastAccidentAt = now;
       continue;
     }
     const violationMessage = `${name} deletes ${backup.id}, which ${other.id} needs`;
     if (other.state.index !== backup.state.index) return world.report(violationMessage);
     // Backups of one state are removed in any order, so this one may be next.
     world.time.setTimer(NEXT_REMOVAL_MS, () => {
-      if (world.disturbedAt < now && world.target.blobs.has(blobOf(other, "manifest"))) world.report(violationMessage);
+      if (world.lastAccidentAt < now && world.target.blobs.has(blobName(other, "manifest"))) world.report(violationMessage);
     });
   }
   const losesNewest = (isRelevant: (other: TrueBackup) => boolean): boolean =>
@@ -78,7 +78,7 @@ function checkRemoval(world: World, agent: AgentView, backup: TrueBackup): void 
   for (const { life: timeline } of world.sites) {
     if (timeline === site.life || !losesNewest(({ state }) => state.life === timeline)) continue;
     // To the agent of an abandoned site, this is a loss like any other.
-    if (isReplacedByRecovery(timeline, site.life)) world.corruptAt = world.disturbedAt = now;
+    if (isReplacedByRecovery(timeline, site.life)) world.corruptAt = world.lastAccidentAt = now;
     else
       world.report(`${name} deletes ${backup.id}, the newest restorable backup of a cluster that still runs`);
   }

@@ -3,7 +3,7 @@ import { requestForPlan,  HistoryChoiceError, PointUnavailableError, type Restor
 import type { AgentStatus } from "@quorate/backup-agent";
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { checkExact } from "./exactness-checks";
-import { isMerged, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
+import { isMerged, newestRevisionOf, findRestorable, type TrueBackup } from "./ledger";
 import { describe, Operator, sidesIn, type Outcome, type Restored } from "./operator";
 import type { SiteView } from "./participants";
 import { SECOND } from "./times";
@@ -121,7 +121,7 @@ async function checkAvailable(operator: Operator): Promise<void> {
   const history = randomPick(prng, histories);
   const all = history.made.map(({ id }) => ledger.backups.get(id)!);
   const backups = all.filter(({ state }) => state.life === all.at(-1)!.state.life);
-  const allRestorable = restorableOf(ledger.usable);
+  const allRestorable = findRestorable(ledger.usable);
   const subject = { operator, history: history.id, made: backups, restorable: backups.filter((backup) => allRestorable.has(backup)) };
   await checkNewest(subject);
   await randomPick(prng, [checkNamed, checkRevision])(subject);

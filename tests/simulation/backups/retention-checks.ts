@@ -1,7 +1,7 @@
 import { byAge } from "../../../libs/backup/src/backup-order";
 import { planRetention } from "../../../libs/backup/src/retention";
 import type { AgentView } from "./participants";
-import { blobOf, isMerged } from "./ledger";
+import { blobName, isMerged } from "./ledger";
 import { SECOND } from "./times";
 import type { World } from "./world";
 
@@ -19,7 +19,7 @@ export class RetentionChecks {
   checkExpired(agent: AgentView, id: string): void {
     const { world } = this;
     // The agent has decided after its last listing.
-    if (world.disturbedAt >= agent.access.listedAt) return;
+    if (world.lastAccidentAt >= agent.access.listedAt) return;
     if (isMerged(world.ledger.backups.get(id)!, world.ledger.stored)) return;
     const expired = this.#expired(agent);
     if (expired === undefined) return;
@@ -41,14 +41,14 @@ export class RetentionChecks {
     this.#waiting.add(agent);
     time.setTimer(REMOVAL_MS + expired.length * 4 * world.requestMsMax, () => {
       this.#waiting.delete(agent);
-      if (world.disturbedAt >= since || target.outage !== undefined) return;
+      if (world.lastAccidentAt >= since || target.outage !== undefined) return;
       // Without a member, an agent doesn't know its history.
       if (agent.site.partition !== undefined) return;
       world.count(guarantee);
       const stillExpired = this.#expired(agent) ?? [];
       const leftover = expired.find(
         (id) =>
-          stillExpired.includes(id) && target.blobs.has(blobOf(this.world.ledger.backups.get(id)!, "manifest")),
+          stillExpired.includes(id) && target.blobs.has(blobName(this.world.ledger.backups.get(id)!, "manifest")),
       );
       if (leftover !== undefined)
         world.report(`${agent.name} leaves the expired backup ${leftover}, though ${guarantee}`);

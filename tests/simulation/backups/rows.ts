@@ -14,7 +14,7 @@ const QUOTA_BYTES = 96;
 const PUT = [2, 10, 1, 107, 1, 4];
 
 /** @param since Only the changes after this revision; 0: everything. */
-export function rowsOf(state: State, since: number): ColumnRows[] {
+export function toSnapshotRows(state: State, since: number): ColumnRows[] {
   const { last, compactRevision } = state;
   const writes: Write[] = [];
   for (
@@ -39,7 +39,7 @@ function toMetaRows({ last, index, compactRevision, access: { users, quota } }: 
   return { column: "meta", keys: [...rows.keys()].map((key) => utf8(key)), values: [...rows.values()] };
 }
 
-export function trueAccessOf({ auth, quotas }: Access): TrueAccess {
+export function toTrueAccess({ auth, quotas }: Access): TrueAccess {
   return { users: auth.revision - NO_AUTH.revision, quota: quotas[0]?.limits.bytes ?? 0 };
 }
 
@@ -90,5 +90,5 @@ export async function replay(
   while (last !== undefined && last.revision > Math.max(targetRevision, compactRevision)) last = last.before;
   if (last?.revision !== targetRevision)
     throw new Violation(`a chain gives revision ${last?.revision} instead of ${targetRevision}`);
-  return { last, access: trueAccessOf(withAccessRows(NO_ACCESS, meta!)) };
+  return { last, access: toTrueAccess(withAccessRows(NO_ACCESS, meta!)) };
 }

@@ -1,5 +1,5 @@
 /** Faults that hit the encryption key, or a target that is a directory. */
-import { BackupKey, partsOfName } from "@quorate/backup";
+import { BackupKey, parseBackupName } from "@quorate/backup";
 import { randomChance, randomPick } from "@quorate/base";
 import { restartAgents, type Accident } from "./agent-accidents";
 import { Target } from "./target";
@@ -66,13 +66,13 @@ export const DIRECTORY_ACCIDENTS = {
     site.requestBackup(randomChance(prng, 0.5));
     await world.pass(randomPick(prng, [20 * SECOND, NOTICE_MS]));
     world.count("a share is missed");
-    const stored = mountPoint.blobs.keys().find((name) => !earlierBlobs.has(name) && partsOfName(name) !== undefined);
+    const stored = mountPoint.blobs.keys().find((name) => !earlierBlobs.has(name) && parseBackupName(name) !== undefined);
     if (stored !== undefined) throw new Violation(`${stored} is written below the mount point`);
     const status = await site.status();
     if (status !== undefined && status.unconfirmed === undefined)
       throw new Violation(`${site.name} is ok, though its share is not mounted`);
     world.trace("the share is mounted again");
     site.belowMount = undefined;
-    world.corruptAt = world.disturbedAt = time.now();
+    world.corruptAt = world.lastAccidentAt = time.now();
   },
 } satisfies Record<string, Accident>;

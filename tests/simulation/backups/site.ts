@@ -1,5 +1,5 @@
 import type { AgentStatus, BackupNotice } from "@quorate/backup-agent";
-import { EMPTY_BYTES, randomPick, textOf, utf8 } from "@quorate/base";
+import { EMPTY_BYTES, randomPick, decodeUtf8, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
@@ -172,7 +172,7 @@ export class Site implements MemberViews, SiteView {
     this.#client.subscribe(reply, ({ payload }) => {
       // Without an active agent, the broker answers with an empty message.
       if (payload.length === 0) return;
-      const notice = JSON.parse(textOf(payload)) as BackupNotice;
+      const notice = JSON.parse(decodeUtf8(payload)) as BackupNotice;
       if (beginAnew && notice.kind !== "progress") this.isBeginningAnew = false;
       checkRequested(this.world, this, state, notice);
     });
@@ -187,7 +187,7 @@ export class Site implements MemberViews, SiteView {
   async status(): Promise<AgentStatus | undefined> {
     let status: AgentStatus | undefined;
     this.#client.request(SUBJECTS.api("backup", "status"), EMPTY_BYTES, { timeoutMs: 1 }, (result) => {
-      if (result.kind === "answer") status = JSON.parse(textOf(result.payload)) as AgentStatus;
+      if (result.kind === "answer") status = JSON.parse(decodeUtf8(result.payload)) as AgentStatus;
     });
     await this.world.pass(0);
     return status;

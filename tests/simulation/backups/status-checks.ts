@@ -1,9 +1,9 @@
 /** Checks that, whenever the status is ok, a restore gives the right data, and that a healthy cluster with a healthy target becomes ok. */
-import { requestForPlan,  HistoryChoiceError, partsOfId, PointUnavailableError  } from "@quorate/backup";
+import { requestForPlan,  HistoryChoiceError, parseBackupId, PointUnavailableError  } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { describe, type Operator, type Outcome, type Restored } from "./operator";
 import type { Site } from "./site";
-import { newestOf } from "./truth";
+import { findNewestWrite } from "./truth";
 import { Violation } from "./violation";
 import { CALM_MS, NOTICE_MS, SECOND } from "./times";
 import type { World } from "./world";
@@ -59,7 +59,7 @@ async function checkOkGuarantee(operator: Operator, site: Site, status: AgentSta
   const ownRestore = await restoreNewest(operator, histories.own);
   const knownLagMs = lagMs + (ownRestore instanceof Error ? 0 : hiddenAgeMs(world, site, status, ownRestore));
   const savedUntil = Math.min(now - knownLagMs, Math.max(leaderlessSince, now - LEADER_LOSS_DETECTION_MS)) - POLL_DELAY_MS;
-  const requiredWrite = newestOf(timeline.state.last, ({ at }) => at < savedUntil);
+  const requiredWrite = findNewestWrite(timeline.state.last, ({ at }) => at < savedUntil);
   // Data that a timeline has inherited don't count as its writes: the lag counts from its start.
   const isRequired = requiredWrite.revision > (timeline.source?.last.revision ?? 0);
   if (ownRestore instanceof Error || !timeline.has(ownRestore.last) || (isRequired && ownRestore.last.revision < requiredWrite.revision))
@@ -72,7 +72,7 @@ async function checkOkGuarantee(operator: Operator, site: Site, status: AgentSta
   // Backups of another key may be those of another cluster.
   if (defaultRestore instanceof Error && contents.problems.some(({ unverified }) => unverified)) return;
   const newestHistory = contents.histories.at(-1)!;
-  const firstAt = Math.min(...newestHistory.made.map(({ id }) => world.ledger.backups.get(id)!.at));
+  const firstAt = Math.min(...newestHistory.made.map(({ id }) => world.ledger.backups.get(id)!.completedAt));
   world.count("a restore takes a foreign history");
   if (newestHistory.id === histories.own || (!histories.foreign.includes(newestHistory.id) && now - firstAt > NOTICE_MS))
     throw new Violation(`${name} is ok and doesn't warn, but a restore without a history ${describe(defaultRestore)}`);
@@ -89,7 +89,7 @@ async function restoreNewest(operator: Operator, history: string | undefined): P
     (id) => !listed.has(id),
   );
   const isInDoubt = (id: string): boolean => {
-    const { time, revision } = partsOfId(id)!;
+    const { time, revision } = parseBackupId(id)!;
     return time > offer.point.createdAt - SECOND || revision > offer.point.revision;
   };
   const hasEmptyDirectory = (contents.emptyDirectories ?? []).length > 0;
@@ -107,7 +107,7 @@ function checkStalls(world: World, site: Site, status: AgentStatus | undefined):
   const agent = site.agents.size === 1 && status !== undefined ? [...site.agents][0] : undefined;
   const [request] = agent?.access.retried ?? [];
   if (agent === undefined || request === undefined) return;
-  if (world.time.now() - Math.max(request.at, world.disturbedAt) < STALL_MS) return;
+  if (world.time.now() - Math.max(request.at, world.lastAccidentAt) < STALL_MS) return;
   world.count("a request to the target hangs");
   if (agent.failedAt < world.time.now() - 60 * SECOND - STALL_MS || status?.lastFailure === undefined)
     throw new Violation(`${agent.name} reports no failure, though the target doesn't answer`);

@@ -1,8 +1,8 @@
 /** Faults that hit the backup target. */
-import { partsOfName, planDiscard } from "@quorate/backup";
+import { parseBackupName, planDiscard } from "@quorate/backup";
 import { randomChance, randomPick } from "@quorate/base";
 import { restartAgents, type Accident } from "./agent-accidents";
-import { blobOf, isMerged, restorableOf } from "./ledger";
+import { blobName, isMerged, findRestorable } from "./ledger";
 import { Operator } from "./operator";
 import { checkRestores } from "./restore-checks";
 import { directoryOf } from "./target";
@@ -43,7 +43,7 @@ function refuse(world: World, name: string): void {
 
 /** Deletes the whole backup to which a blob belongs. */
 function loseBackup({ target }: World, name: string): void {
-  if (partsOfName(name) === undefined) return void target.blobs.delete(name);
+  if (parseBackupName(name) === undefined) return void target.blobs.delete(name);
   for (const other of target.blobs.keys()) if (directoryOf(other) === directoryOf(name)) target.blobs.delete(other);
 }
 
@@ -61,11 +61,11 @@ export const TARGET_ACCIDENTS = {
     const { ledger, target, prng } = world;
     const [newest, before] = ledger.stored.toReversed();
     if (newest === undefined) return;
-    const name = blobOf(newest, "manifest");
+    const name = blobName(newest, "manifest");
     const faults = {
       "its last manifest is truncated": () => truncate(world, name),
       "its last manifest is lost": () => target.blobs.delete(name),
-      "a backup in its middle is lost": () => loseBackup(world, blobOf(before ?? newest, "manifest")),
+      "a backup in its middle is lost": () => loseBackup(world, blobName(before ?? newest, "manifest")),
     };
     const [what, fault] = randomPick(prng, Object.entries(faults));
     world.trace(what);
@@ -111,8 +111,8 @@ export const TARGET_ACCIDENTS = {
     const { usable } = ledger;
     const discardedIds = new Set(history.made.map(({ id }) => id));
     for (const backup of planDiscard(contents, [history]).toReversed()) await repository.remove(backup);
-    const after = restorableOf(ledger.usable);
-    const lost = [...restorableOf(usable)].find(
+    const after = findRestorable(ledger.usable);
+    const lost = [...findRestorable(usable)].find(
       (backup) => !discardedIds.has(backup.id) && !after.has(backup) && !isMerged(backup, usable),
     );
     if (lost !== undefined)

@@ -95,7 +95,7 @@ export class Life {
 
   /** The newest write up to a revision. */
   writeAt(revision: number): Write {
-    return newestOf(this.state.last, (write) => write.revision <= revision);
+    return findNewestWrite(this.state.last, (write) => write.revision <= revision);
   }
 
   has(write: Write): boolean {
@@ -122,7 +122,7 @@ export class Life {
   }
 }
 
-export function newestOf(last: Write, matches: (write: Write) => boolean): Write {
+export function findNewestWrite(last: Write, matches: (write: Write) => boolean): Write {
   let write = last;
   while (!matches(write) && write.before !== undefined) write = write.before;
   return write;

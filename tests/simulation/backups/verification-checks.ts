@@ -1,6 +1,6 @@
 /** An agent's verification passes only backups that can be restored, and fails only for a reason. */
 import type { scratchHash } from "@quorate/restore";
-import { blobOf } from "./ledger";
+import { blobName } from "./ledger";
 import type { AgentView } from "./participants";
 import { replay } from "./rows";
 import { CALM_MS } from "./times";
@@ -26,7 +26,7 @@ export async function scratchRestore(
 export function checkVerified(world: World, { name }: AgentView, ids: readonly string[]): void {
   world.count("a verification passes");
   const corruptId = ids.find((id) => {
-    const rottedAt = world.target.blobs.get(blobOf(world.ledger.backups.get(id)!, "data"))?.rottedAt;
+    const rottedAt = world.target.blobs.get(blobName(world.ledger.backups.get(id)!, "data"))?.rottedAt;
     // More recent bit rot may have happened after the agent read the blob.
     return world.time.now() - (rottedAt ?? Infinity) > CALM_MS / 2;
   });

@@ -36,7 +36,7 @@ export class World<Site extends SiteView = SiteView> {
   /** The time that has passed in jumps of the wall clocks, without running any timers. */
   skippedMs = 0;
   /** The times of the last accident, and of the last change of the target that no agent has made. */
-  disturbedAt = 0;
+  lastAccidentAt = 0;
   corruptAt = -Infinity;
   /** A wrong clock may have put a jump of the revision anywhere. */
   hadWrongClock = false;
@@ -64,7 +64,7 @@ export class World<Site extends SiteView = SiteView> {
 
   /** The time since the last accident. */
   get calmMs(): number {
-    return this.time.now() - this.disturbedAt;
+    return this.time.now() - this.lastAccidentAt;
   }
 
   /** The true date, in milliseconds since 1970. */
@@ -105,7 +105,7 @@ export class World<Site extends SiteView = SiteView> {
 
   /** Records that an accident happens now. */
   disturb(): void {
-    this.disturbedAt = this.time.now();
+    this.lastAccidentAt = this.time.now();
   }
 
   count(what: string): void {

@@ -1,4 +1,4 @@
-import { binaryString, randomInteger, textOf } from "@quorate/base";
+import { binaryString, randomInteger, decodeUtf8 } from "@quorate/base";
 import { decodeBatchRequest, parseClusterName, PublicSubjects } from "@quorate/protocol";
 import { groupSubjectOf, InstanceChoice, isEcho, type Transport } from "@quorate/transport";
 import { BrokerPings } from "@quorate/transport-nats";
@@ -122,7 +122,7 @@ export class Application {
     this.#record({ kind: "range", key }, async () => {
       const { header, keyValues } = await this.client.range(key);
       const kvs = keyValues.map(({ value, createRevision, modRevision, version }) => {
-        return { key, value: textOf(value), createRevision, modRevision, version };
+        return { key, value: decodeUtf8(value), createRevision, modRevision, version };
       });
       return { kind: "ok", revision: header.revision, result: { kind: "range", kvs } };
     });

@@ -1,4 +1,4 @@
-import { pause, randomInteger, randomPick, seededPrng, textOf, type Prng } from "@quorate/base";
+import { pause, randomInteger, randomPick, seededPrng, decodeUtf8, type Prng } from "@quorate/base";
 import { readEvents, type Revision } from "@quorate/mvcc";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
@@ -63,7 +63,7 @@ export class World {
     const { leader, fenced } = this.cluster;
     if (fenced.size > 0) throw new HistoryViolation("the members differ");
     return [...readEvents(leader.state!.store, 1 as Revision)].map(({ kv }) => {
-      return { revision: kv.modRevision, key: textOf(kv.key), value: textOf(kv.value) };
+      return { revision: kv.modRevision, key: decodeUtf8(kv.key), value: decodeUtf8(kv.value) };
     });
   }
 

@@ -1,4 +1,4 @@
-import { randomPick, textOf, utf8 } from "@quorate/base";
+import { randomPick, decodeUtf8, utf8 } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { etcdserverpb, saturatingNumber, wireId } from "@quorate/protocol";
 import { encodeLeaseGrantRequest } from "@quorate/wire";
@@ -53,7 +53,7 @@ export class Clients {
       ),
     );
     if (response === undefined) throw new HistoryViolation("the cluster answers no read");
-    const keys = new Set(response.kvs.map(({ key }) => textOf(key!)));
+    const keys = new Set(response.kvs.map(({ key }) => decodeUtf8(key!)));
     return { keys, revision: saturatingNumber(response.header!.revision!) };
   }
 

@@ -66,7 +66,7 @@ export class Environment {
     this.story.push(details === undefined ? line : `${line} ${jsonWithIds(details).replace(/\s+/g, "")}`);
   }
 
-  loggerOf(name: string): Logger {
+  createLogger(name: string): Logger {
     return listeningLogger((text) => this.trace(`${name}: ${text}`));
   }
 

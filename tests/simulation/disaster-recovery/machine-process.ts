@@ -16,12 +16,12 @@ import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-lin
 import { listMembers } from "../../../services/raft-node/src/answers/results";
 import type { PeerAccess } from "../../../services/raft-node/src/healing/ask-leader";
 import { withLogTime } from "../../../services/raft-node/src/lifecycle/log-times";
-import { LOG_START, measuredOf } from "../../../services/raft-node/src/lifecycle/measure-data";
+import { LOG_START, summarizeOwnData } from "../../../services/raft-node/src/lifecycle/measure-data";
 import { decidedOptions } from "../../../services/raft-node/src/lifecycle/node-flags";
 import { NodeHost } from "../../../services/raft-node/src/lifecycle/node-host";
 import { RivalClusterMonitor } from "../../../services/raft-node/src/lifecycle/rival-cluster-monitor";
 import { runLifecycle } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
-import { endOf } from "../../../services/raft-node/src/log/log-end";
+import { lastLogPosition } from "../../../services/raft-node/src/log/log-end";
 import type { GivenNodeOptions, NodeOptions } from "../../../services/raft-node/src/options";
 import type { RaftNode } from "../../../services/raft-node/src/raft-node";
 import { Timeline } from "../../../services/raft-node/src/timeline/timeline";
@@ -57,14 +57,14 @@ export class MachineProcess extends NodeHost {
   #peers: PeerAccess | undefined;
 
   constructor(private readonly machine: Machine) {
-    super(machine.options, { logger: machine.world.loggerOf(machine.name) });
+    super(machine.options, { logger: machine.world.createLogger(machine.name) });
     this.clock = machine.world.newProcess();
   }
 
   async run(): Promise<void> {
     const { machine, clock } = this;
     const { world, name } = machine;
-    const logger = world.loggerOf(name);
+    const logger = world.createLogger(name);
     const run = await runLifecycle(this, { clock, logger });
     const options = decidedOptions(this.options, run);
     const { volume } = machine;
@@ -143,7 +143,7 @@ export class MachineProcess extends NodeHost {
       dependencies: {
         ...{ timeline, wallClock, isFenced: monitor!.isFenced, surroundings: () => monitor!.surroundings },
         repairUntil:
-          (awaitedRecovery(lineage, endOf(log.start).at) as EntryId | undefined) ?? decision.promised?.at,
+          (awaitedRecovery(lineage, lastLogPosition(log.start).at) as EntryId | undefined) ?? decision.promised?.at,
         failover: {
           randomClusterId: () => world.randomId(),
           record: () => this.record(),
@@ -195,7 +195,7 @@ export class MachineProcess extends NodeHost {
     const timeline = volume.timelineFor(copy.identity.clusterId, copy.position.revision);
     const anchoredAt = world.wallClockAt(volume.member!.anchoredAt);
     const times = { anchoredAt, logTimes: volume.logTimes };
-    return Promise.resolve({ ownData: measuredOf(copy, question.fork, timeline, times, world.now) });
+    return Promise.resolve({ ownData: summarizeOwnData(copy, question.fork, timeline, times, world.now) });
   }
 
   override quarantine(): Promise<undefined> {

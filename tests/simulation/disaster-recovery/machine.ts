@@ -2,7 +2,7 @@ import { randomInteger } from "@quorate/base";
 import type { Configuration, MemberId } from "@quorate/raft";
 import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-link";
 import { continueLog } from "../../../services/raft-node/src/lifecycle/recover-in-place";
-import { endOf } from "../../../services/raft-node/src/log/log-end";
+import { lastLogPosition } from "../../../services/raft-node/src/log/log-end";
 import {
   parseNodeOptions,
   type GivenNodeOptions,
@@ -116,7 +116,7 @@ export class Machine {
           logEnd: (start) => ({
             ...start.identity,
             cluster: "sim",
-            last: endOf(start).at,
+            last: lastLogPosition(start).at,
             readAt: world.now,
           }),
           reanchor: (_, identity, hardState) => {

@@ -12,7 +12,7 @@ import {
   type RecoveryStep,
   type SurveyResponse,
 } from "@quorate/lifecycle";
-import { ancestorIn, KEEP_GRACE_MS, type Ancestor, type Lineage } from "@quorate/lineage";
+import { findAncestor, KEEP_GRACE_MS, type Ancestor, type Lineage } from "@quorate/lineage";
 import { surveyFromCopy, surveyFromStatus } from "@quorate/raft-node";
 import { revisionAfterFailover } from "@quorate/restore";
 import { quorate } from "@quorate/protocol";
@@ -81,7 +81,7 @@ export class Operator {
     const { network, subjects } = world;
     const name = `operator at ${origin.name}`;
     const clock = world.newProcess();
-    const binding = new ClusterBinding({}, { clock, logger: world.loggerOf(name) });
+    const binding = new ClusterBinding({}, { clock, logger: world.createLogger(name) });
     const transport = clock.over(network.connect(name, withinCluster(binding, false)));
     const gateway = new SimulatedGateway({ id: 1n, timeoutMs: 7000 }, { time: clock, subjects, transport });
     void binding.watch(transport, subjects);
@@ -238,7 +238,7 @@ export class Operator {
     const abandoned = [{ clusterId }, ...ancestors.filter((ancestor) => ancestor.clusterId !== keptLineage.clusterId)];
     return abandoned.map((cluster) => ({
       clusterId: cluster.clusterId,
-      revision: ancestorIn(keptLineage, cluster)?.fork?.revision ?? 0,
+      revision: findAncestor(keptLineage, cluster)?.fork?.revision ?? 0,
     }));
   }
 

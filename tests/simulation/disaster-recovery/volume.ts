@@ -2,7 +2,7 @@ import { NO_RECORD, type MemberRecord, type RecoveryIntent } from "@quorate/life
 import type { LogEnd } from "@quorate/lineage";
 import { AppliedState } from "../../../services/raft-node/src/disk/applied-state";
 import type { LogTime } from "../../../services/raft-node/src/lifecycle/log-times";
-import { contentsOf, type CopyContents } from "../../../services/raft-node/src/startup/restore/member-copy";
+import { readCopyContents, type CopyContents } from "../../../services/raft-node/src/startup/restore/member-copy";
 import { spansUpTo } from "../../../services/raft-node/src/timeline/revision-spans";
 import type { TimelineContents } from "../../../services/raft-node/src/timeline/timeline-store";
 import type { SimulatedMember } from "../simulated-member";
@@ -30,7 +30,7 @@ export class Volume {
 
   copy(fork?: LogEnd): CopyContents {
     const { log, storage } = this.member!.disks.openCopy();
-    return contentsOf(log, new AppliedState({ storage }), { fork });
+    return readCopyContents(log, new AppliedState({ storage }), { fork });
   }
 
   timelineFor(clusterId: bigint, revision: number): TimelineContents {

@@ -5,7 +5,7 @@ import type { Crashable } from "./world";
 const STARTS = 20;
 
 /** Combines the members of a foreign cluster, so that they start and crash together. */
-export function foreignClusterOf(members: readonly SimulatedMember[]): Crashable {
+export function asForeignCluster(members: readonly SimulatedMember[]): Crashable {
   return {
     name: "foreign-cluster",
     get running() {

@@ -1,9 +1,9 @@
-import { victimOf, type Begin } from "./world";
+import { findVictim, type Begin } from "./world";
 
 // Faults of disks and clocks.
 
 export const syncError: Begin<"sync-error"> = (world, { victim, disk, reaches }) => {
-  const member = victimOf(world, victim);
+  const member = findVictim(world, victim);
   if (member?.running !== true) return undefined;
   member.disks.failWrites(disk, reaches);
   return () => {
@@ -13,7 +13,7 @@ export const syncError: Begin<"sync-error"> = (world, { victim, disk, reaches })
 };
 
 export const diskFull: Begin<"disk-full"> = (world, { victim }) => {
-  const member = victimOf(world, victim);
+  const member = findVictim(world, victim);
   if (member?.running !== true) return undefined;
   member.disks.fill();
   // A supervisor starts the member again and again without success.
@@ -30,20 +30,20 @@ export const diskFull: Begin<"disk-full"> = (world, { victim }) => {
 };
 
 export const slowSync: Begin<"slow-sync"> = (world, { victim, disk }) => {
-  const member = victimOf(world, victim);
+  const member = findVictim(world, victim);
   if (member === undefined) return undefined;
   member.hang(disk);
   return () => member.unhang(disk);
 };
 
 export const clockRate: Begin<"clock-rate"> = (world, { victim, percent }) => {
-  const clock = victimOf(world, victim)?.clock;
+  const clock = findVictim(world, victim)?.clock;
   clock?.setRate(percent / 100);
   return clock && (() => clock.setRate(1));
 };
 
 export const clockStall: Begin<"clock-stall"> = (world, { victim }) => {
-  const clock = victimOf(world, victim)?.clock;
+  const clock = findVictim(world, victim)?.clock;
   clock?.stall();
   return clock && (() => clock.unstall());
 };

@@ -1,8 +1,8 @@
 import { between } from "./cuts";
-import { chosen, DONE, everyone, others, victimOf, type Begin, type End, type World } from "./world";
+import { chosen, DONE, everyone, others, findVictim, type Begin, type End, type World } from "./world";
 
 export const isolate: Begin<"isolate"> = (world, { victim }) => {
-  const name = victimOf(world, victim)?.name;
+  const name = findVictim(world, victim)?.name;
   return name === undefined ? undefined : world.cuts.cut(between([name], others(world, [name])));
 };
 
@@ -18,7 +18,7 @@ export const halves: Begin<"halves"> = (world, { left }) => {
 
 /** Two halves, and one member that reaches both. */
 export const bridge: Begin<"bridge"> = (world, { left, victim }) => {
-  const name = victimOf(world, victim)?.name;
+  const name = findVictim(world, victim)?.name;
   if (name === undefined) return undefined;
   const names = chosen(others(world, [name]), left);
   return world.cuts.cut(between(names, others(world, [...names, name])));
@@ -35,7 +35,7 @@ export const ring: Begin<"ring"> = ({ members, cuts }) => {
 };
 
 export const oneWay: Begin<"one-way"> = (world, { victim, deaf }) => {
-  const name = victimOf(world, victim)?.name;
+  const name = findVictim(world, victim)?.name;
   if (name === undefined) return undefined;
   return world.cuts.cut(
     others(world, [name]).map((other) => (deaf ? ([other, name] as const) : ([name, other] as const))),
@@ -43,7 +43,7 @@ export const oneWay: Begin<"one-way"> = (world, { victim, deaf }) => {
 };
 
 export const clog: Begin<"clog"> = (world, { victim, way, atMs, forMs }) => {
-  const name = victimOf(world, victim)?.name;
+  const name = findVictim(world, victim)?.name;
   if (name === undefined) return undefined;
   const { faults } = world.network;
   for (const other of others(world, [name])) {

@@ -1,5 +1,5 @@
 import type { SimulatedMember } from "../simulated-member";
-import { chosen, DONE, victimOf, type Begin, type End, type World } from "./world";
+import { chosen, DONE, findVictim, type Begin, type End, type World } from "./world";
 
 const VOTERS_MIN = 3;
 
@@ -26,7 +26,7 @@ export function startLater(members: readonly SimulatedMember[]): End {
 }
 
 export const crash: Begin<"crash"> = (world, { victim, powerLoss, loses, pick }) => {
-  const member = victimOf(world, victim);
+  const member = findVictim(world, victim);
   if (member?.running !== true) return undefined;
   const isLossy = loses !== "nothing" && (loses === "anchor-slot" || mayLose(world));
   member.crash(powerLoss, isLossy && loses === "state");
@@ -42,7 +42,7 @@ export const crashAll: Begin<"crash-all"> = ({ members }, { powerLoss }) => {
 };
 
 export const crashAt: Begin<"crash-at"> = (world, { victim, boundary, skip, powerLoss }) => {
-  const member = victimOf(world, victim);
+  const member = findVictim(world, victim);
   if (member?.running !== true) return undefined;
   member.crashPoint.set(boundary, skip, powerLoss);
   return () => {
@@ -52,7 +52,7 @@ export const crashAt: Begin<"crash-at"> = (world, { victim, boundary, skip, powe
 };
 
 export const restartStorm: Begin<"restart-storm"> = (world, { victim, everyMs, atMs, forMs }) => {
-  const member = victimOf(world, victim);
+  const member = findVictim(world, victim);
   if (member?.running !== true) return undefined;
   let isOver = false;
   const restart = (): void => {
@@ -69,7 +69,7 @@ export const restartStorm: Begin<"restart-storm"> = (world, { victim, everyMs, a
 };
 
 export const pause: Begin<"pause"> = (world, { victim }) => {
-  const member = victimOf(world, victim);
+  const member = findVictim(world, victim);
   if (member?.running !== true) return undefined;
   member.pause();
   return () => member.resume();

@@ -1,6 +1,6 @@
 import type { SimulatedMember } from "../simulated-member";
 import { between } from "./cuts";
-import { everyone, others, victimOf, type Begin, type End } from "./world";
+import { everyone, others, findVictim, type Begin, type End } from "./world";
 
 const POLL_INTERVAL_MS = 20;
 /** With `holdsUp`, client requests after this time are delayed. */
@@ -14,7 +14,7 @@ const ARRIVAL_BEFORE_END_MS = 300;
  */
 export const returningLeader: Begin<"returning-leader"> = (world, { holdsUp, atMs, forMs }) => {
   const { members, cuts, time, network } = world;
-  const former = victimOf(world, "leader");
+  const former = findVictim(world, "leader");
   if (former === undefined) return undefined;
   const otherMembers = members.filter((member) => member !== former).map(({ name }) => name);
   const callers = everyone(world).filter((name) => name !== former.name && !otherMembers.includes(name));

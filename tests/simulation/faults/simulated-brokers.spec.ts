@@ -1,4 +1,4 @@
-import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
+import { seededPrng, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { between, Cuts } from "./cuts";
 import { SimulatedBrokers } from "./simulated-brokers";
@@ -16,7 +16,7 @@ describe("simulated brokers", () => {
     const transports = new Map(NAMES.map((name) => [name, network.connect(name)]));
     for (const name of NAMES) transports.get(name)!.subscribe(`own.${name}`, () => undefined);
     for (const [name, transport] of transports)
-      transport.subscribe("x", ({ payload }) => arrived.push(`${textOf(payload)}>${name}`));
+      transport.subscribe("x", ({ payload }) => arrived.push(`${decodeUtf8(payload)}>${name}`));
     /** Returns all pairs of clients that can communicate. */
     const reached = (): string[] => {
       arrived.length = 0;

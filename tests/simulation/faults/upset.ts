@@ -3,7 +3,7 @@ import type { RareState } from "../marks";
 import type { SimulatedMember } from "../simulated-member";
 import { between } from "./cuts";
 import { crash, mayLose } from "./node-faults";
-import { chosen, DONE, others, victimOf, type Begin, type End, type World } from "./world";
+import { chosen, DONE, others, findVictim, type Begin, type End, type World } from "./world";
 
 const RARE_STATES: readonly (readonly [RareState, (member: SimulatedMember) => boolean])[] = [
   ["a change of the voters was cut while a member was held", ({ isHeld }) => isHeld],
@@ -18,7 +18,7 @@ const POLL_INTERVAL_MS = 5;
 /** Puts a member into a rare state, and partitions it in the middle of a change of the voters. Such a change takes milliseconds, so by chance alone it would hardly ever meet both a rare state and a partition. */
 export const upset: Begin<"upset"> = (world, fault) => {
   const { state, pick } = fault;
-  const member = victimOf(world, fault.victim);
+  const member = findVictim(world, fault.victim);
   if (member?.running !== true || !mayLose(world)) return undefined;
   if (state === "held") member.failsEntries = true;
   else {

@@ -2,7 +2,7 @@ import type { Timer } from "@quorate/base";
 import type { SimulatedMember } from "../simulated-member";
 import { between } from "./cuts";
 import { crashAll, startLater } from "./node-faults";
-import { chosen, DONE, others, victimOf, type Begin, type End, type World } from "./world";
+import { chosen, DONE, others, findVictim, type Begin, type End, type World } from "./world";
 
 const HAND_OVER_MS = 2000;
 
@@ -21,7 +21,7 @@ export const storeEmptied: Begin<"store-emptied"> = ({ stores, reliesOnWitness }
 
 /** Stops a member gracefully. The others claim the witness first. */
 export const stop: Begin<"stop"> = (world, { victim }) => {
-  const member = victimOf(world, victim);
+  const member = findVictim(world, victim);
   const node = member?.node;
   if (member === undefined || node === undefined) return undefined;
   let isOver = false;
@@ -40,7 +40,7 @@ export const loseHalf: Begin<"lose-half"> = (world, fault) => {
   const { how, pick, address, afterMs } = fault;
   let heal: End | undefined;
   const injectLoss = (): void => {
-    const half = halfOf(world, pick);
+    const half = pickHalf(world, pick);
     if (afterMs !== undefined) world.rareStates.sometimes("a half was lost in a change");
     if (how === "crash")
       heal = crashAll({ ...world, members: half }, { ...fault, kind: "crash-all", powerLoss: true });
@@ -66,7 +66,7 @@ export const loseHalf: Begin<"lose-half"> = (world, fault) => {
 };
 
 /** Returns half of the newest voters, rounded down. */
-export function halfOf(
+export function pickHalf(
   { members, configuration }: Pick<World, "members" | "configuration">,
   pick: number,
 ): SimulatedMember[] {

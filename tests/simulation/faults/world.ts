@@ -55,7 +55,7 @@ export type Begin<K extends FaultKind> = (
 ) => End | undefined;
 
 /** The member that the fault is for. It has been started at least once. */
-export function victimOf({ members }: World, victim: Victim): SimulatedMember | undefined {
+export function findVictim({ members }: World, victim: Victim): SimulatedMember | undefined {
   if (victim === "leader") return members.find((member) => member.node?.status().leader === member.id);
   const started = members.filter((member) => member.started);
   return started[victim % started.length];

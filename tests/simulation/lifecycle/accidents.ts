@@ -1,8 +1,8 @@
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { ACTIVE_RECORD } from "@quorate/lifecycle";
 import { doctor, mayUpdate } from "./commands";
-import { backupOf, hasCopy, quarantinedAt, quarantining } from "./copies";
-import { copyOf, emptyDisk, firstEntry, type Disk } from "./data";
+import { takeBackup, hasCopy, listQuarantined, quarantining } from "./copies";
+import { copyDisk, emptyDisk, firstEntry, type Disk } from "./data";
 import {
   addedFlags,
   CLUSTER,
@@ -61,11 +61,11 @@ export class Accidents {
       kind in FOLLOW_UPS && randomChance(world.prng, 0.5) ? FOLLOW_UPS[kind as keyof typeof FOLLOW_UPS] : undefined;
     world.recordEvent(`ACCIDENT ${kind} at ${machine.name}`);
     if (!this.#snapshots.has(machine) || randomChance(world.prng, 0.2))
-      this.#snapshots.set(machine, copyOf(machine.disk));
+      this.#snapshots.set(machine, copyDisk(machine.disk));
     world.nodes.forEach(mayUpdate);
     checkLosses([
       ...this.machines.filter(hasCopy),
-      ...quarantinedAt(machine),
+      ...listQuarantined(machine),
       ...(world.backup ? [world.backup] : []),
     ]);
     this.all[kind](machine);
@@ -244,7 +244,7 @@ export class Accidents {
     },
     backUp: () => {
       const leader = this.machines.findLast(({ node }) => node?.leads)?.node;
-      if (leader !== undefined && !this.world.isSeparateNode) this.world.backup = backupOf(leader);
+      if (leader !== undefined && !this.world.isSeparateNode) this.world.backup = takeBackup(leader);
     },
     // The recovered cluster is backed up and lost.
     backUpAndLose: () => {
@@ -290,7 +290,7 @@ export class Accidents {
   #copyAsRollback(disk: Disk): Disk {
     for (const origin of this.world.origins) origin.isSound = false;
     this.world.hasCopiedEmptyDisk ||= disk.data === undefined && disk.record.directoryId !== undefined;
-    return copyOf({ ...disk, stagedRestore: undefined });
+    return copyDisk({ ...disk, stagedRestore: undefined });
   }
 
   #join(contact: Machine, address?: string): void {

@@ -1,5 +1,5 @@
 import { hexId, utf8 } from "@quorate/base";
-import { problemsOf, reserveOf, type MemberOverview, type Problem } from "@quorate/inspection";
+import { findProblems, assessQuorum, type MemberOverview, type Problem } from "@quorate/inspection";
 import { etcdserverpb } from "@quorate/protocol";
 import { isStandby, roleIn } from "@quorate/quorum";
 import type { NodeStatus } from "@quorate/wire";
@@ -38,10 +38,10 @@ export function doctor(queried: Node): Problem[] {
     };
   });
   check(
-    acknowledging === undefined || reserveOf(overviews).up <= acknowledging.length,
+    acknowledging === undefined || assessQuorum(overviews).up <= acknowledging.length,
     () => `doctor at ${queried.machine.name} counts a member that acknowledges no writes`,
   );
-  return problemsOf({ time: 0, members: overviews, alarms: [] });
+  return findProblems({ time: 0, members: overviews, alarms: [] });
 }
 
 /** A rolling update restarts a member once a majority of the others pass `etcdctl endpoint health`. They must all have a vote. */

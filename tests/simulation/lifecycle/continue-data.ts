@@ -1,9 +1,9 @@
 import { randomPick } from "@quorate/base";
 import type { RecoveryIntent } from "@quorate/lifecycle";
-import { ancestorIn } from "@quorate/lineage";
+import { findAncestor } from "@quorate/lineage";
 import { decodeMembershipEntry } from "@quorate/wire";
 import { planInPlaceRecovery } from "../../../services/raft-node/src/startup/force-new-cluster/plan-new-cluster";
-import { appliedOf, changed, includes, lastOf } from "./data";
+import { lastAppliedEntry, changed, includes, lastEntry } from "./data";
 import type { NodeMachine } from "./node";
 import { check } from "./violation";
 
@@ -16,11 +16,11 @@ export function continueData({ disk, world, name }: NodeMachine, intent: Recover
   const former = data.origin;
   // A member that has joined, and has no entry yet.
   if (former === undefined) return void (disk.data = { ...data, clusterId });
-  const last = lastOf(data);
+  const last = lastEntry(data);
   // The cluster may exist already, because an image of the source's disk may bring the recovery intent back.
   let [origin] = world.originsOf(lineage);
   if (origin === undefined) {
-    const named = world.origins.filter(({ identity }) => identity && ancestorIn(lineage, identity));
+    const named = world.origins.filter(({ identity }) => identity && findAncestor(lineage, identity));
     origin = Object.assign(world.newOrigin("recovered-in-place", [former, ...former.replaces, ...named]), {
       ...{ identity: lineage, inPlace: lineage },
       // Often the former cluster is back before any client has moved.
@@ -29,14 +29,14 @@ export function continueData({ disk, world, name }: NodeMachine, intent: Recover
     origin.isSound &&= former.isSound;
     // A failover also replaces the clusters of abandoned recovery intents, which may begin after it.
     for (const other of world.origins)
-      if (other.inPlace && ancestorIn(other.inPlace, lineage)) other.replaces = [...other.replaces, origin];
+      if (other.inPlace && findAncestor(other.inPlace, lineage)) other.replaces = [...other.replaces, origin];
     world.recoveries.push({ origin, writes: last.writes });
   } else if (isSource) origin.isSound = false;
   disk.data = { ...data, clusterId, origin };
   if (!isSource) {
     const { writes } = world.recoveries.find((recovery) => recovery.origin === origin)!;
     return check(
-      !former.isSound || includes(writes, appliedOf(data).writes | (last.writes & former.acknowledged)),
+      !former.isSound || includes(writes, lastAppliedEntry(data).writes | (last.writes & former.acknowledged)),
       () => `${name} follows a recovery, and drops acknowledged writes in silence`,
     );
   }

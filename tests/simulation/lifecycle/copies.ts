@@ -1,5 +1,5 @@
 import { ACTIVE_RECORD, BACKUP, lineageOf, copyFieldsFromRecord, type FoundData } from "@quorate/lifecycle";
-import { appliedOf, endOf, lastOf, type Data, type Disk, type Holder } from "./data";
+import { lastAppliedEntry, endOf, lastEntry, type Data, type Disk, type Holder } from "./data";
 import type { Node } from "./node";
 
 /** How much `quorate recover` sees of a copy: a directory with all revisions, a compacted directory, or the status of a running member. */
@@ -11,7 +11,7 @@ export function hasCopy({ disk }: Pick<Holder, "disk">): boolean {
   return disk.data !== undefined && disk.data.log.length > 0 && disk.corruption?.part !== "log";
 }
 
-export function backupOf({ data, lineage, machine }: Node): Holder {
+export function takeBackup({ data, lineage, machine }: Node): Holder {
   const record = { ...ACTIVE_RECORD, lineage, identity: machine.disk.record.identity };
   return {
     name: BACKUP,
@@ -26,18 +26,18 @@ export function quarantining(disk: Disk): Disk[] {
   return hasCopy({ disk }) ? [...quarantined, { record, data: { ...data! } }] : [...quarantined];
 }
 
-export function quarantinedAt({ name, disk: { quarantined = [] } }: Holder): Holder[] {
+export function listQuarantined({ name, disk: { quarantined = [] } }: Holder): Holder[] {
   return quarantined.map((disk, index) => ({ name: `${name}/former-${index + 1}`, kind: "quarantined", disk }));
 }
 
 /** Describes a copy as `quorate recover` would find it. */
-export function foundIn({ name, disk, kind }: Holder, visibility: Sight): FoundData {
+export function describeCopy({ name, disk, kind }: Holder, visibility: Sight): FoundData {
   const data = disk.data!;
   const { record } = disk;
-  const committed = { index: data.commit, revision: appliedOf(data).revision };
+  const committed = { index: data.commit, revision: lastAppliedEntry(data).revision };
   const description = { name, where: "", lineage: lineageOf(record, data.clusterId), last: endOf(data), committed };
-  const { revision } = lastOf(data);
-  if (kind === "backup") return { ...description, revision, madeAt: 0 };
+  const { revision } = lastEntry(data);
+  if (kind === "backup") return { ...description, revision, backupCreatedAt: 0 };
   const { memberId } = data;
   if (visibility === "running" && kind === undefined)
     return {
@@ -46,7 +46,7 @@ export function foundIn({ name, disk, kind }: Holder, visibility: Sight): FoundD
       revision: committed.revision,
       unappliedEntries: data.log.length - data.commit,
     };
-  const hashes = putsOf(data)
+  const hashes = listPuts(data)
     .slice(visibility === "whole" ? 0 : -KEPT_REVISIONS)
     .map(({ write }) => write.toString(2).length);
   return {
@@ -56,7 +56,7 @@ export function foundIn({ name, disk, kind }: Holder, visibility: Sight): FoundD
   };
 }
 
-export function putsOf({ log }: Data): { readonly revision: number; readonly write: bigint }[] {
+export function listPuts({ log }: Data): { readonly revision: number; readonly write: bigint }[] {
   return log.flatMap(({ revision, writes }, index) => {
     const write = writes ^ (log[index - 1]?.writes ?? writes);
     return write === 0n ? [] : [{ revision, write }];

@@ -1,7 +1,7 @@
 import {
   checkTransitions,
   NO_RECORD,
-  statesOf,
+  recordStatesOf,
   type Corruption,
   type DiskState,
   type RecoveryIntent,
@@ -95,8 +95,8 @@ export interface Holder {
  * @param formerId The previous cluster of the disk's data, if they have just changed cluster.
  */
 export function storeRecord(disk: Disk, record: MemberRecord, formerId = disk.data?.clusterId): void {
-  const before = statesOf(disk.record, formerId ?? disk.record.identity?.clusterId);
-  const after = statesOf(record, disk.data?.clusterId ?? record.identity?.clusterId);
+  const before = recordStatesOf(disk.record, formerId ?? disk.record.identity?.clusterId);
+  const after = recordStatesOf(record, disk.data?.clusterId ?? record.identity?.clusterId);
   checkTransitions(before, after, record);
   disk.record = record;
 }
@@ -105,22 +105,22 @@ export function emptyDisk(): Disk {
   return { record: NO_RECORD };
 }
 
-export function copyOf(disk: Disk): Disk {
+export function copyDisk(disk: Disk): Disk {
   return { ...disk, data: disk.data && { ...disk.data } };
 }
 
 const ENTRY_ZERO: Entry = { term: 0, membership: UNFOUNDED, revision: 1, writes: 0n };
 
-export function appliedOf({ log, commit }: Data): Entry {
+export function lastAppliedEntry({ log, commit }: Data): Entry {
   return log[commit - 1] ?? ENTRY_ZERO;
 }
 
-export function lastOf({ log }: Data): Entry {
+export function lastEntry({ log }: Data): Entry {
   return log.at(-1) ?? ENTRY_ZERO;
 }
 
 export function endOf(data: Data): LogEnd {
-  return { term: lastOf(data).term, index: data.log.length };
+  return { term: lastEntry(data).term, index: data.log.length };
 }
 
 /** Returns the first entry of a cluster with these members, which inherits the keys of `from`. */

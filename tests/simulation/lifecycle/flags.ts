@@ -9,7 +9,7 @@ export const FLAGS_CLUSTER_ID = 2n;
 
 /** Returns the flags in which a raft-node differs from `quorate member`. */
 export function onSharedBrokers(cluster: string): Partial<Flags> {
-  return { cluster, givenCluster: cluster, hasOwnBroker: false, callWaitMs: 0, brokersOf: (name) => name };
+  return { cluster, givenCluster: cluster, hasOwnBroker: false, callWaitMs: 0, brokerClusterName: (name) => name };
 }
 
 /** Returns the flags of a raft-node that is given its ids. */
@@ -20,7 +20,7 @@ export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID, lineag
   return {
     ...{ givenIds: { memberId, clusterId }, whenEmpty: "found", forceNewCluster: false },
     ...onSharedBrokers(cluster),
-    clusterIdOf: () => clusterId,
+    deriveClusterId: () => clusterId,
   };
 }
 

@@ -6,7 +6,7 @@ import type { MemberId } from "@quorate/raft";
 import { isLearner } from "@quorate/state-machine";
 import { doctor } from "./commands";
 import { hasCopy } from "./copies";
-import { emptyDisk, endOf, lastOf } from "./data";
+import { emptyDisk, endOf, lastEntry } from "./data";
 import { addedFlags, contactFlags, forcingFlags, nodeFlags, onSharedBrokers } from "./flags";
 import type { Ending, Machine } from "./machine";
 import type { Node, NodeMachine } from "./node";
@@ -215,7 +215,7 @@ function restoreMajority(machine: Machine, standbySite: string | undefined, worl
 
 /** Returns the machines whose logs end with other voters than the newest log among them. */
 function withOlderVoters(machines: readonly Machine[]): Machine[] {
-  const votersAt = ({ disk }: Machine): string => lastOf(disk.data!).membership.configuration.incoming.join();
+  const votersAt = ({ disk }: Machine): string => lastEntry(disk.data!).membership.configuration.incoming.join();
   const [newest] = machines.toSorted((a, b) => compareLogEnds(endOf(b.disk.data!), endOf(a.disk.data!)));
   return machines.filter((machine) => votersAt(machine) !== votersAt(newest!));
 }

@@ -1,6 +1,6 @@
-import { lossOf, reportLosses, type FoundData, type NewClusterPlan, type Survey } from "@quorate/lifecycle";
-import { foundIn, putsOf, SIGHTS, type Sight } from "./copies";
-import { includes, lastOf, type Holder, type Origin } from "./data";
+import { computeLoss, reportLosses, type FoundData, type NewClusterPlan, type Survey } from "@quorate/lifecycle";
+import { describeCopy, listPuts, SIGHTS, type Sight } from "./copies";
+import { includes, lastEntry, type Holder, type Origin } from "./data";
 import type { Machine } from "./machine";
 import { localCopies, surveyFrom } from "./survey";
 import { check } from "./violation";
@@ -8,7 +8,7 @@ import { check } from "./violation";
 /** Checks that, whichever of these copies an operator chooses, `quorate recover` correctly reports what each other copy has beyond it. */
 export function checkLosses(dataCopies: readonly Holder[]): void {
   for (const visibility of SIGHTS) {
-    const copies = dataCopies.map((dataCopy) => foundIn(dataCopy, visibility));
+    const copies = dataCopies.map((dataCopy) => describeCopy(dataCopy, visibility));
     dataCopies.forEach((chosen, index) =>
       dataCopies.forEach((other, otherIndex) => {
         if (other !== chosen) checkLoss([other, copies[otherIndex]!], [chosen, copies[index]!], visibility);
@@ -28,8 +28,8 @@ function checkLoss(
   // After a disk has gone back in time, only the changes themselves tell two copies apart.
   const seesChanges = visibility === "whole" && other.kind !== "backup" && chosen.kind !== "backup";
   if (!origin.isSound && (!seesChanges || origin !== chosenData.origin)) return;
-  const loss = lossOf(otherDescription, chosenDescription);
-  const lacking = putsOf(data).filter(({ write }) => (write & lastOf(chosenData).writes) === 0n);
+  const loss = computeLoss(otherDescription, chosenDescription);
+  const lacking = listPuts(data).filter(({ write }) => (write & lastEntry(chosenData).writes) === 0n);
   const lost = lacking.find(({ write }) => (write & origin.acknowledged) !== 0n)?.revision;
   const describeReport = (): string =>
     `recover from ${chosen.name} says ${JSON.stringify(loss)} of ${other.name} (${visibility})`;
@@ -39,7 +39,7 @@ function checkLoss(
     check(isNamed && from <= lost, () => `${describeReport()}, and loses the acknowledged revision ${lost}`);
   }
   if (loss?.kind === "unacknowledged" || (loss?.kind === "acknowledged" && loss.isExact)) {
-    const first = lacking[0]?.revision ?? lastOf(data).revision + 1;
+    const first = lacking[0]?.revision ?? lastEntry(data).revision + 1;
     const isTrue = loss.kind === "acknowledged" ? loss.fromRevision === first : loss.fromRevision >= first;
     check(isTrue, () => `${describeReport()}, but it lacks the revisions from ${first} on`);
   }
@@ -60,7 +60,7 @@ export function checkChoice(
     const origin = disk.data!.origin!;
     const isSuccessor = origin.replaces[0] === data.origin && !isCancelled(description);
     check(!isDefault || !isSuccessor, () => `recover prefers ${chosen.name} to its successor in ${name}`);
-    const lacking = lastOf(disk.data!).writes & origin.acknowledged & ~lastOf(data).writes;
+    const lacking = lastEntry(disk.data!).writes & origin.acknowledged & ~lastEntry(data).writes;
     if (lacking === 0n) continue;
     const loses = (): string => `recover from ${chosen.name} loses a write that ${name} has`;
     check(!isDefault || !origin.isSound || origin !== data.origin, loses);
@@ -79,7 +79,7 @@ export function checkChoice(
 /** If the chosen copy lacks an acknowledged write, what the plan says about the witness must not reassure the operator. */
 export function checkWitnessFinding({ chosen, finding }: NewClusterPlan, { disk, kind }: Holder): void {
   const origin = disk.data!.origin!;
-  if (kind !== undefined || !origin.isSound || includes(lastOf(disk.data!).writes, origin.acknowledged))
+  if (kind !== undefined || !origin.isSound || includes(lastEntry(disk.data!).writes, origin.acknowledged))
     return;
   if (finding === undefined) return;
   const isReassuring =
@@ -101,7 +101,7 @@ export function checkRecoveryIntent(machine: Machine, plan: NewClusterPlan, chos
   check(survey.led === undefined, () => `${describeRecovery()}, although ${survey.led} has a leader`);
   for (const { name, disk } of holders.values()) {
     if (disk.data!.origin !== origin) continue;
-    const lacking = lastOf(disk.data!).writes & origin.acknowledged & ~lastOf(chosen.disk.data!).writes;
+    const lacking = lastEntry(disk.data!).writes & origin.acknowledged & ~lastEntry(chosen.disk.data!).writes;
     check(lacking === 0n, () => `${describeRecovery()}, although ${name} has more`);
   }
   const notes = (plan.survey.witnessObjects ?? []).flatMap((witnessKey) => world.objects.notesOf(witnessKey));

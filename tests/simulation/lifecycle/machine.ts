@@ -27,7 +27,7 @@ import type { MemberId } from "@quorate/raft";
 import { runLifecycle, StartRefusedError } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
 import type { Placement } from "../../../services/raft-node/src/sites/placements";
 import type { Chronicle } from "./chronicle";
-import { appliedOf, changed, emptyDisk, firstEntry, lastOf, storeRecord, type Data, type Disk } from "./data";
+import { lastAppliedEntry, changed, emptyDisk, firstEntry, lastEntry, storeRecord, type Data, type Disk } from "./data";
 import type { Network } from "./network";
 import { Node } from "./node";
 import { checkFirstStart } from "./rules";
@@ -177,7 +177,7 @@ export class Machine {
       },
       ...{ cluster: this.host!.network!.cluster, lineage: node.lineage, own: toCopyStatus(node) },
       writes: {
-        after: appliedOf(node.data).wroteAt ?? 0,
+        after: lastAppliedEntry(node.data).wroteAt ?? 0,
         isUnused: node.isUnused,
         lacks: (entry) => node.lacks(entry),
       },
@@ -315,7 +315,7 @@ export class Machine {
 
   #forceNewCluster(data: Data, clusterId: bigint): Data {
     if (data.clusterId === clusterId) return data;
-    const last = lastOf(data);
+    const last = lastEntry(data);
     const member = { id: data.memberId, name: this.name, peerUrls: [this.url], clientUrls: [] };
     let membership = changed(last.membership, { kind: "refound", clusterId, member })!;
     if (this.flags.hasOwnBroker && isRelistedByForce(member, last.membership.members, false))
@@ -328,7 +328,7 @@ export class Machine {
 }
 
 function toCopyStatus({ data, lineage: { clusterId, mark }, leader }: Node): CopyStatus {
-  const { revision } = appliedOf(data);
+  const { revision } = lastAppliedEntry(data);
   return {
     clusterId,
     mark,

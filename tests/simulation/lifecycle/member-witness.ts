@@ -1,6 +1,6 @@
 import type { WitnessFacts } from "@quorate/inspection";
 import { isSameCluster, type Lineage, type LogEnd } from "@quorate/lineage";
-import { includesMajority, isQuorum, isVoter, objectsOf } from "@quorate/quorum";
+import { includesMajority, isQuorum, isVoter, pickWitnessKeys } from "@quorate/quorum";
 import {
   isJoint,
   type Configuration,
@@ -18,7 +18,7 @@ import { computeWitnessStatus } from "../../../services/raft-node/src/witness/wi
 import { mayDeleteFormerObjects, planWitness } from "../../../services/raft-node/src/witness/witness-rules";
 import { STORES } from "../simulated-witness";
 import type { Chronicle } from "./chronicle";
-import { appliedOf, includes, lastOf, type Data } from "./data";
+import { lastAppliedEntry, includes, lastEntry, type Data } from "./data";
 import { check } from "./violation";
 
 /** What the witness needs of a running node. */
@@ -54,12 +54,12 @@ export class MemberWitness {
   }
 
   get configuration(): Configuration {
-    return appliedOf(this.member.data).membership.configuration;
+    return lastAppliedEntry(this.member.data).membership.configuration;
   }
 
   /** All members run with `--witness`. */
   get address(): string {
-    return appliedOf(this.member.data).membership.witness?.address ?? STORES[0];
+    return lastAppliedEntry(this.member.data).membership.witness?.address ?? STORES[0];
   }
 
   get report(): WitnessFacts | undefined {
@@ -86,10 +86,10 @@ export class MemberWitness {
   checkElection(electors: readonly Member[]): void {
     const { data, machine } = this.member;
     if (isQuorum(this.configuration, isAmong(electors))) return;
-    for (const witnessKey of Object.values(objectsOf(this.configuration)))
+    for (const witnessKey of Object.values(pickWitnessKeys(this.configuration)))
       check(
         !this.#core.claims.has(witnessKey) ||
-          includes(lastOf(data).writes, this.#protectedAtClaim.get(witnessKey) ?? 0n),
+          includes(lastEntry(data).writes, this.#protectedAtClaim.get(witnessKey) ?? 0n),
         () => `${machine.name} leads by a claim, without a write that is older than a note`,
       );
   }
@@ -97,11 +97,11 @@ export class MemberWitness {
   #writeNotes(): void {
     const { id, data, machine, leader, lineage } = this.member;
     const { objects, now } = machine.world;
-    const { term, writes } = appliedOf(data);
+    const { term, writes } = lastAppliedEntry(data);
     const { incomingObject: newest } = this.configuration;
     const isWriting = leader !== undefined && term === data.term && isVoter(this.configuration, id);
     const leads = leader === this.member;
-    for (const witnessKey of isWriting ? Object.values(objectsOf(this.configuration)) : []) {
+    for (const witnessKey of isWriting ? Object.values(pickWitnessKeys(this.configuration)) : []) {
       if (now - (this.#noteWrittenAt.get(witnessKey) ?? -Infinity) < NOTE_INTERVAL_MS) continue;
       const { clusterId, mark } = lineage;
       const note = {
@@ -141,10 +141,10 @@ export class MemberWitness {
     const isReturning =
       this.#core.claims.size > 0 && includesMajority(configuration.incoming, isAmong(keepingUp));
     this.#secondsKeptUp = isReturning ? this.#secondsKeptUp + 1 : 0;
-    const upToDate = keepingUp.filter((member) => appliedOf(member.data).membership.configuration === configuration);
+    const upToDate = keepingUp.filter((member) => lastAppliedEntry(member.data).membership.configuration === configuration);
     if (!isJoint(configuration) && configuration.incoming.every(isAmong(upToDate)))
       this.#finishedConfiguration = configuration;
-    const { witness } = appliedOf(data).membership;
+    const { witness } = lastAppliedEntry(data).membership;
     if (witness !== undefined && mayDeleteFormerObjects(witness, { role: "leader", witness: this.#status }))
       machine.world.objects.delete(machine, witness.formerObjects);
   }
@@ -152,7 +152,7 @@ export class MemberWitness {
   /** Returns the next membership change on the way to an unclaimed witness key at `address`. The test of a store needs all voters that are up. */
   nextChange(up: readonly Member[], address = this.address): MembershipChange | undefined {
     const { machine, data } = this.member;
-    const { membership } = appliedOf(data);
+    const { membership } = lastAppliedEntry(data);
     const { objects } = machine.world;
     const plan = planWitness(address, membership, this.#status);
     const isRequestedByOperator = address !== this.address;

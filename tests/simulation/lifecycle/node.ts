@@ -3,7 +3,7 @@ import {
   fencedBy,
   lineageOf,
   markRetired,
-  surroundingsOf,
+  buildPeerGossip,
   type AdmissionRequest,
   type Flags,
   type Notice,
@@ -32,11 +32,11 @@ import {
 import { lacks } from "../../../libs/raft/src/log/divergence";
 import { judgeRequest, nextStep, type Situation } from "../../../services/raft-node/src/healing/heal-rules";
 import { HealthRecord } from "../../../services/raft-node/src/healing/health-record";
-import { applicantOf } from "../../../services/raft-node/src/lifecycle/node-host";
+import { toApplicant } from "../../../services/raft-node/src/lifecycle/node-host";
 import { DEFAULT_LEADER_PRIORITY, type Placement } from "../../../services/raft-node/src/sites/placements";
 import { PreferredLeader } from "../../../services/raft-node/src/sites/preferred-leader";
 import type { Chronicle } from "./chronicle";
-import { appliedOf, changed, endOf, includes, lastOf, storeRecord, type Data, type Disk } from "./data";
+import { lastAppliedEntry, changed, endOf, includes, lastEntry, storeRecord, type Data, type Disk } from "./data";
 import { MemberWitness } from "./member-witness";
 import type { Endpoint, Network } from "./network";
 import { check } from "./violation";
@@ -112,7 +112,7 @@ export class Node {
   }
 
   get membership(): Membership {
-    return appliedOf(this.data).membership;
+    return lastAppliedEntry(this.data).membership;
   }
 
   /** True if the node has followed a recovery, and lacks its log entry. Raft is in repair mode then. */
@@ -124,7 +124,7 @@ export class Node {
     const { id: sender, lineage, machine, data, leader } = this;
     const { name, lastReview, flags, disk } = machine;
     const writes = { isUnused: this.isUnused } as ReviewInput["writes"];
-    const surroundings = surroundingsOf({ writes, record: disk.record }, lastReview);
+    const surroundings = buildPeerGossip({ writes, record: disk.record }, lastReview);
     return {
       sender,
       name,
@@ -201,14 +201,14 @@ export class Node {
       origin!.voters.add(voter.id);
     }
     check(
-      !origin!.isSound || includes(lastOf(data).writes, origin!.acknowledged),
+      !origin!.isSound || includes(lastEntry(data).writes, origin!.acknowledged),
       () => `${this.machine.name} leads without an acknowledged write`,
     );
     this.leader = this;
     this.#ticksWithoutQuorum = 0;
     this.#contradictedTicks = 0;
     this.#health.forget();
-    data.log = [...data.log, { ...lastOf(data), term }];
+    data.log = [...data.log, { ...lastEntry(data), term }];
     this.machine.world.recordEvent(`${this.machine.name} leads ${origin!.name} in term ${term}`);
     this.lead();
   }
@@ -236,7 +236,7 @@ export class Node {
     // Clients retry the puts that a leader without a majority doesn't answer.
     let puts = this.#ticksWithoutQuorum > 0 ? 3 : Number(randomChance(world.prng, 0.25));
     for (; puts > 0 && world.now >= (data.origin!.usedFrom ?? 0); puts -= 1) {
-      const last = lastOf(data);
+      const last = lastEntry(data);
       const membership = last.membership.isUnused
         ? { ...last.membership, isUnused: undefined }
         : last.membership;
@@ -245,11 +245,11 @@ export class Node {
     }
     if (!this.#isQuorum([this, ...followers.filter((peer) => peer.#follow(this))])) return;
     check(
-      !data.origin!.isSound || includes(lastOf(data).writes, data.origin!.acknowledged),
+      !data.origin!.isSound || includes(lastEntry(data).writes, data.origin!.acknowledged),
       () => `${this.machine.name} commits beside another leader`,
     );
     data.commit = data.log.length;
-    data.origin!.acknowledged |= lastOf(data).writes;
+    data.origin!.acknowledged |= lastEntry(data).writes;
     const staysVoter = isVoter(this.membership.configuration, this.id);
     const successor = staysVoter && world.hasSites ? this.#betterLeader(followers) : undefined;
     if (staysVoter && successor === undefined) return;
@@ -286,10 +286,10 @@ export class Node {
   /** @returns Whether the change is in the log now. */
   propose(change: MembershipChange): boolean {
     const { data, machine } = this;
-    const isSettled = lastOf(data).membership === this.membership && appliedOf(data).term === data.term;
+    const isSettled = lastEntry(data).membership === this.membership && lastAppliedEntry(data).term === data.term;
     const membership = isSettled ? changed(this.membership, change) : undefined;
     if (membership === undefined) return false;
-    data.log = [...data.log, { ...lastOf(data), term: data.term, membership }];
+    data.log = [...data.log, { ...lastEntry(data), term: data.term, membership }];
     machine.world.recordEvent(`${machine.name} proposes`, change);
     return true;
   }
@@ -308,7 +308,7 @@ export class Node {
   /** Answers an applicant as the leader. */
   judge({ name, url }: NodeMachine, request: AdmissionRequest, isTrial: boolean): Verdict {
     if (!this.leads) return { kind: "wait", why: "the leader has changed" };
-    const applicant = applicantOf({ name, peerUrls: [url], clientUrls: [url], natsUrl: [] }, request);
+    const applicant = toApplicant({ name, peerUrls: [url], clientUrls: [url], natsUrl: [] }, request);
     const outcome = judgeRequest({ kind: "admit", applicant, isTrial }, this.#situation());
     if (outcome.kind !== "step") return outcome;
     this.propose(outcome.change);
@@ -337,7 +337,7 @@ export class Node {
 
   #isContradictedBy(log: Data["log"]): boolean {
     const { commit } = this.data;
-    return commit > 0 && log[commit - 1]?.term !== appliedOf(this.data).term;
+    return commit > 0 && log[commit - 1]?.term !== lastAppliedEntry(this.data).term;
   }
 
   #raftPeers(): Node[] {
@@ -353,7 +353,7 @@ export class Node {
   }
 
   #isAheadOf(other: Data): boolean {
-    return (lastOf(this.data).term - lastOf(other).term || this.data.log.length - other.log.length) > 0;
+    return (lastEntry(this.data).term - lastEntry(other).term || this.data.log.length - other.log.length) > 0;
   }
 
   #isQuorum(nodes: readonly Node[]): boolean {

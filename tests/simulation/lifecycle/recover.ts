@@ -8,7 +8,7 @@ import {
   lineageOf,
   NO_RECORD,
   planRecovery,
-  urlsOf,
+  recoveredMemberUrls,
   type NewClusterPlan,
   type Plan,
   type RecoveryDirectory,
@@ -20,13 +20,13 @@ import {
   type Survey,
   type WitnessReading,
 } from "@quorate/lifecycle";
-import { ancestorsOf, KEEP_GRACE_MS, type Ancestor } from "@quorate/lineage";
+import { ancestorsAfterRecovery, KEEP_GRACE_MS, type Ancestor } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import { quarantining } from "./copies";
-import { appliedOf, endOf, firstEntry, lastOf } from "./data";
+import { lastAppliedEntry, endOf, firstEntry, lastEntry } from "./data";
 import { checkChoice, checkRecoveryIntent, checkWitnessFinding } from "./loss-check";
 import type { Machine } from "./machine";
-import { clusterOf, localCopies, surveyFrom, type SurveyWithHolders } from "./survey";
+import { clusterNameOf, localCopies, surveyFrom, type SurveyWithHolders } from "./survey";
 
 type CopiesByDescription = SurveyWithHolders["holders"];
 
@@ -233,11 +233,11 @@ function stageRestore(machine: Machine, plan: NewClusterPlan, holders: CopiesByD
   ];
   const origin = world.newOrigin("recovered", [...replaced, ...replaced.flatMap(({ replaces }) => replaces)]);
   const others = [...own, ...inUse.map(([{ lineage }]) => ({ ...lineage, ancestors: [] }))];
-  const fork = { ...endOf(data), revision: appliedOf(data).revision };
-  const { peerUrls, formerPeers } = urlsOf(plan);
-  const log = [firstEntry(clusterId, [{ id: memberId, name, peerUrls, clientUrls: [] }], lastOf(data))];
+  const fork = { ...endOf(data), revision: lastAppliedEntry(data).revision };
+  const { peerUrls, formerPeers } = recoveredMemberUrls(plan);
+  const log = [firstEntry(clusterId, [{ id: memberId, name, peerUrls, clientUrls: [] }], lastEntry(data))];
   const ids = { memberId, clusterId };
-  world.recoveries.push({ origin, writes: lastOf(data).writes });
+  world.recoveries.push({ origin, writes: lastEntry(data).writes });
   world.confirmLoss(origin.replaces);
   world.recordEvent(`${name} is recovered from ${chosen.name} as ${origin.name}`);
   disk.stagedRestore = {
@@ -245,14 +245,14 @@ function stageRestore(machine: Machine, plan: NewClusterPlan, holders: CopiesByD
     quarantined: quarantining(disk),
     record: {
       ...NO_RECORD,
-      identity: { ...ids, name, cluster: clusterOf(machine), origin: "founder", hasRun: true, peers: [] },
+      identity: { ...ids, name, cluster: clusterNameOf(machine), origin: "founder", hasRun: true, peers: [] },
       membership: {
         state: "active",
         admittedId: admittedIdOf(record.membership) === memberId ? memberId : undefined,
       },
       lineage: {
         clusterId,
-        ancestors: ancestorsOf(chosen.lineage, fork, others, world.now),
+        ancestors: ancestorsAfterRecovery(chosen.lineage, fork, others, world.now),
         restoredIndex: fork.index,
       },
       addresses: { formerPeers },

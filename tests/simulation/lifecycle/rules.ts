@@ -1,7 +1,7 @@
 import { mayBeClone, storedRecoveryIntent, type MemberRecord } from "@quorate/lifecycle";
 import { isSameCluster, supersedes, type Lineage } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
-import { appliedOf, includes, lastOf, type Origin } from "./data";
+import { lastAppliedEntry, includes, lastEntry, type Origin } from "./data";
 import type { Node, NodeMachine } from "./node";
 import { check } from "./violation";
 
@@ -53,7 +53,7 @@ export function checkQuarantine({ disk, name, world }: NodeMachine, admitting: N
   const { origin } = data;
   const extraWrites = record.retirement.state === "none" ? undefined : record.retirement.extraWrites;
   if (!isYielding) {
-    const isKept = includes(lastOf(admitting.data).writes, appliedOf(data).writes);
+    const isKept = includes(lastEntry(admitting.data).writes, lastAppliedEntry(data).writes);
     // The terms of compacted entries are gone, so the leader can't tell which of two entries at such an index it has.
     const isUnknowable = !origin.isSound && data.commit < (admitting.data.compacted ?? 0);
     check(
@@ -66,9 +66,9 @@ export function checkQuarantine({ disk, name, world }: NodeMachine, admitting: N
   const initialWrites = world.recoveries.find((recovery) => recovery.origin === origin)?.writes ?? 0n;
   const unacknowledged = origin.replaces.reduce((writes, former) => writes & ~former.acknowledged, initialWrites);
   const own =
-    lastOf(data).writes & origin.acknowledged & ~(record.cancellation.state === "cancelled" ? unacknowledged : 0n);
+    lastEntry(data).writes & origin.acknowledged & ~(record.cancellation.state === "cancelled" ? unacknowledged : 0n);
   const survivingStates = [
-    lastOf(admitting.data),
+    lastEntry(admitting.data),
     ...world.recoveries.filter((recovery) => recovery.origin.replaces.includes(origin)),
   ];
   check(

@@ -3,7 +3,7 @@ import { withRecoveryIntent, createSourceIntent, storedRecoveryIntent } from "@q
 import { isVoter } from "@quorate/quorum";
 import { judgeFailover } from "../../../services/raft-node/src/sites/failover-rules";
 import { judgeSwitch, type SiteSurvey } from "../../../services/raft-node/src/sites/site-rules";
-import { appliedOf, endOf, includes, lastOf, storeRecord } from "./data";
+import { lastAppliedEntry, endOf, includes, lastEntry, storeRecord } from "./data";
 import { addedFlags, contactFlags } from "./flags";
 import type { Machine } from "./machine";
 import type { Node } from "./node";
@@ -105,7 +105,7 @@ export function failOver(
         ({ id, isStalled, data: other }) =>
           isStalled ||
           !isVoter(queried.membership.configuration, id) ||
-          includes(lastOf(data).writes, lastOf(other).writes & data.origin!.acknowledged),
+          includes(lastEntry(data).writes, lastEntry(other).writes & data.origin!.acknowledged),
       ),
     () => "a failover drops acknowledged writes of a voter that answers",
   );
@@ -121,9 +121,9 @@ export function failOver(
       ...disk.record,
       proposedFailovers: [clusterId, ...(disk.record.proposedFailovers ?? [])].slice(0, 2),
     };
-  const { revision } = appliedOf(data);
+  const { revision } = lastAppliedEntry(data);
   const intent = createSourceIntent({
-    ...{ clusterId, source: lineage, fork: { ...endOf(data), revision }, others, at: world.now },
+    ...{ clusterId, source: lineage, fork: { ...endOf(data), revision }, others, confirmedAt: world.now },
     ...{ sites: plan.sites, revision: plan.sites && revision + 1, isFailover: true },
   });
   world.confirmLoss([data.origin!, ...others.flatMap((other) => world.originsOf(other))]);
@@ -141,7 +141,7 @@ function surveySites(queried: Node): SiteSurvey {
       id,
       last: endOf(data),
       applied: data.commit,
-      revision: appliedOf(data).revision,
+      revision: lastAppliedEntry(data).revision,
       isSound: data.commit > 0 && !isStalled,
       isAwaiting: awaitsRecovery,
       hasLeader: leader !== undefined,

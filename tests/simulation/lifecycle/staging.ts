@@ -1,5 +1,5 @@
 import { randomPick } from "@quorate/base";
-import { copyOf } from "./data";
+import { copyDisk } from "./data";
 import type { Machine } from "./machine";
 import type { World } from "./world";
 
@@ -29,7 +29,7 @@ export class Staging {
       const movedFrom = world.callsCopiesMoved ? url : undefined;
       const copy = world.addMachine({ ...flags, givenPeers, movedFrom, forceNewCluster: false }, givenPeers[index]);
       copy.disk = {
-        ...copyOf(disk),
+        ...copyDisk(disk),
         data: { ...disk.data!, origin },
         stagedRestore: undefined,
         inPlaceIntent: undefined,

@@ -27,11 +27,11 @@ import { compareLogEnds, isSameCluster } from "@quorate/lineage";
 import { roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { isLearner } from "@quorate/state-machine";
-import { pastOf } from "../../../services/raft-node/src/healing/ask-leader";
+import { runHistoryFromReports } from "../../../services/raft-node/src/healing/ask-leader";
 import { whoHasRun } from "../../../services/raft-node/src/healing/heal-rules";
 import type { LifecycleHost } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
 import { quarantining } from "./copies";
-import { appliedOf, endOf, lastOf, storeRecord } from "./data";
+import { lastAppliedEntry, endOf, lastEntry, storeRecord } from "./data";
 import { CLUSTER } from "./flags";
 import { lacksEntry, type Node, type NodeMachine } from "./node";
 import { checkRecordFiles } from "./record-files";
@@ -191,7 +191,7 @@ export class StartHost implements LifecycleHost {
     const isOfRestore = (other: NodeMachine): boolean =>
       (other.disk.etcd?.data ?? other.disk.data)?.origin === data.origin;
     const others = (): number => world.network.linked(machine).filter(isOfRestore).length;
-    while (identity.forced === undefined && (1 + others()) * 2 <= appliedOf(data).membership.members.length)
+    while (identity.forced === undefined && (1 + others()) * 2 <= lastAppliedEntry(data).membership.members.length)
       await this.#waitFor({ text: "waiting for a takeover", remedy: { kind: "restore-majority" } });
     const lineage = { clusterId: data.clusterId, mark, ancestors: [] };
     Object.assign(disk, {
@@ -298,7 +298,7 @@ export class StartHost implements LifecycleHost {
           .linkedNodes()
           .filter(({ lineage }) => isSameCluster(lineage, question.clusterIdentity));
         return {
-          past: pastOf(
+          past: runHistoryFromReports(
             question.self,
             queried.map(({ membership, machine: { disk } }) => ({
               hasRun: whoHasRun(membership),
@@ -319,7 +319,7 @@ export class StartHost implements LifecycleHost {
       case "log":
         return { log: this.#logEnd() };
       case "voters": {
-        const { members, configuration } = appliedOf(machine.disk.data!).membership;
+        const { members, configuration } = lastAppliedEntry(machine.disk.data!).membership;
         const voters = members.filter(({ id }) => configuration.incoming.includes(id));
         return { voters: voters.map(({ name, peerUrls }) => ({ name, peerUrls })) };
       }
@@ -339,21 +339,21 @@ export class StartHost implements LifecycleHost {
     const { data, corruption } = this.machine.disk;
     if (data === undefined || corruption !== undefined) return "unreadable";
     const isInLog = fromIndex !== undefined && fromIndex > (data.compacted ?? 0);
-    const { membership, wroteAt } = lastOf(data);
+    const { membership, wroteAt } = lastEntry(data);
     const hasWritten = data.log.some(
       ({ term, writes }, index) =>
         writes !== (data.log[index - 1]?.writes ?? writes) &&
         (!fork || compareLogEnds({ term, index: index + 1 }, fork) > 0),
     );
     return {
-      ...{ fork, lacksFork: fork && lacksEntry(data, fork), wroteAt: hasWritten ? wroteAt : undefined },
+      ...{ fork, lacksFork: fork && lacksEntry(data, fork), lastWriteAt: hasWritten ? wroteAt : undefined },
       isUnused: membership.isUnused === true || membership.clusterId !== data.clusterId,
       last: endOf(data),
-      committed: { term: appliedOf(data).term, index: data.commit },
-      revision: lastOf(data).revision,
+      committed: { term: lastAppliedEntry(data).term, index: data.commit },
+      revision: lastEntry(data).revision,
       fromRevision: isInLog ? (data.log[fromIndex - 2]?.revision ?? 0) + 1 : undefined,
-      ledAt: data.ledAt,
-      isLearner: [appliedOf(data), lastOf(data)].every(({ membership }) =>
+      lastSawLeaderAt: data.ledAt,
+      isLearner: [lastAppliedEntry(data), lastEntry(data)].every(({ membership }) =>
         isLearner(membership, data.memberId),
       ),
     };

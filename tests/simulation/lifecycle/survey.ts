@@ -1,8 +1,8 @@
 import type { FoundData, Survey } from "@quorate/lifecycle";
 import { compareLogEnds } from "@quorate/lineage";
-import { objectsOf, roleIn } from "@quorate/quorum";
-import { foundIn, hasCopy, quarantinedAt } from "./copies";
-import { endOf, lastOf, type Holder } from "./data";
+import { pickWitnessKeys, roleIn } from "@quorate/quorum";
+import { describeCopy, hasCopy, listQuarantined } from "./copies";
+import { endOf, lastEntry, type Holder } from "./data";
 import { Machine } from "./machine";
 
 /** A survey, and the disk behind each of its copies. */
@@ -16,12 +16,12 @@ export function localCopies(machine: Machine): Holder[] {
   const { backup } = machine.world;
   return [
     ...(hasCopy(machine) ? [machine] : []),
-    ...(backup?.disk.record.identity?.cluster === clusterOf(machine) ? [backup] : []),
-    ...quarantinedAt(machine),
+    ...(backup?.disk.record.identity?.cluster === clusterNameOf(machine) ? [backup] : []),
+    ...listQuarantined(machine),
   ];
 }
 
-export function clusterOf({ disk, flags }: Machine): string {
+export function clusterNameOf({ disk, flags }: Machine): string {
   return disk.record.identity?.cluster ?? flags.cluster;
 }
 
@@ -31,7 +31,7 @@ export function surveyFrom(machine: Machine, local: readonly Holder[]): SurveyWi
     return { holders: new Map(), survey: { members: [], copies: [], gaps: [], led: undefined, running: [] } };
   const own = local[0]!.disk.data!;
   const node = local[0] === machine ? machine.node : undefined;
-  const listed = node?.membership ?? lastOf(own).membership;
+  const listed = node?.membership ?? lastEntry(own).membership;
   // A member that runs asks the others through its broker, and the list of the most up-to-date copy counts.
   const responsivePeers =
     node?.peers().filter(({ id, data }) => data.commit > 0 && listed.members.some((member) => member.id === id)) ??
@@ -57,7 +57,7 @@ export function surveyFrom(machine: Machine, local: readonly Holder[]): SurveyWi
     .filter(({ id }) => !copies.some(({ memberId }) => memberId === id))
     .map(({ id, name }) => ({ name, memberId: id, why: "no answer" }));
   const led = nodes.find(({ leader }) => leader !== undefined)?.machine.name;
-  const witnessObjects = Object.values(objectsOf(configuration));
+  const witnessObjects = Object.values(pickWitnessKeys(configuration));
   return {
     holders,
     survey: { members, joint, witnessObjects, copies, gaps, led, running: nodes.map(({ id }) => id) },
@@ -66,7 +66,7 @@ export function surveyFrom(machine: Machine, local: readonly Holder[]): SurveyWi
 
 function describeForSurvey(dataCopy: Holder, directory: string | undefined): FoundData {
   const stored = dataCopy.disk.data!.compacted === undefined ? "whole" : "compacted";
-  const description = foundIn(dataCopy, dataCopy instanceof Machine && dataCopy.node ? "running" : stored);
+  const description = describeCopy(dataCopy, dataCopy instanceof Machine && dataCopy.node ? "running" : stored);
   // The model has no short logs. A corrupt state, too, keeps a log from going on in place.
   const copy = { ...description, isLogShort: dataCopy.disk.corruption !== undefined };
   return directory !== undefined && dataCopy.kind !== "backup" ? { ...copy, directory } : copy;

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 
-import { BackupRepository, clustersIn, DirectoryBlobStore } from "@quorate/backup";
+import { BackupRepository, listClusterNames, DirectoryBlobStore } from "@quorate/backup";
 import { QuorateClient } from "@quorate/client";
 import { readMemberRecord } from "@quorate/member-folder";
 import { readExpectedVoters, readSources } from "@quorate/raft-node";
@@ -79,7 +79,7 @@ describe.each(readdirSync(packed).filter((name) => name.includes("-lineage.")))(
         readFileSync(join(archive.path, "expected.json"), "utf8"),
       ) as Ancestor;
       const store = await DirectoryBlobStore.openExisting(join(archive.path, "backups"));
-      const [cluster] = await clustersIn(store);
+      const [cluster] = await listClusterNames(store);
       const repository = new BackupRepository({ cluster: cluster!, key: undefined }, { store });
       const { manifests } = await repository.list();
       expect(manifests[0]!.lineage).toMatchObject({

@@ -13,7 +13,7 @@ import { eventually } from "../../harness/eventually";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { unpacked } from "./archives";
 import { declareOpening, isOfRelease, SCENES } from "./open-data";
-import { identityOf, identityRow, META_KEYS } from "../../../libs/storage/src/log-rows";
+import { decodeIdentityRow, identityRow, META_KEYS } from "../../../libs/storage/src/log-rows";
 
 const unsupportedVersion = 78;
 const NEWER_VERSION = CLUSTER_VERSION_MAX + 1;
@@ -61,7 +61,7 @@ describe("a member with data of a newer build", () => {
       columns: LOG_COLUMNS,
     });
     const key = META_KEYS.identity;
-    const { identity } = identityOf(key, store.get("meta", key)!)!;
+    const { identity } = decodeIdentityRow(key, store.get("meta", key)!)!;
     const batch = store.batch();
     batch.put("meta", key, identityRow(key, identity, LOG_FORMAT + 1));
     batch.write({ sync: true });

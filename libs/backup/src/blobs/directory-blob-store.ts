@@ -19,9 +19,9 @@ import { isDiskFull, messageOf } from "@quorate/base";
 import { syncDirectoryAsync, syncRenamedFile } from "@quorate/files";
 import { isUnfinishedWithoutDirectory } from "../migrations/unfinished-names";
 import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
-import { absent, codeOf, isFaultOfItem } from "./directory-faults";
+import { absent, errnoCodeOf, isFileSpecificError } from "./directory-faults";
 import { DirectoryListing } from "./directory-listing";
-import { giveTo, ownerFor, makeOwnedDirectories, type Owner } from "./directory-owner";
+import { giveTo, ownerOfNewBlob, makeOwnedDirectories, type Owner } from "./directory-owner";
 import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
 
 /** The directory of blobs that are being written. No blob name begins with a dot. */
@@ -67,7 +67,7 @@ export class DirectoryBlobStore implements BlobStore {
       // This shows early that the directory can't be written.
       await access(root, constants.W_OK);
     } catch (error) {
-      if (codeOf(error) === "ENOENT") return new DirectoryBlobStore(root, hardLink);
+      if (errnoCodeOf(error) === "ENOENT") return new DirectoryBlobStore(root, hardLink);
       throw new BlobStoreError(root, messageOf(error), error);
     }
     return await DirectoryBlobStore.openExisting(root, hardLink);
@@ -77,7 +77,7 @@ export class DirectoryBlobStore implements BlobStore {
   static async openExisting(path: string, hardLink = link): Promise<DirectoryBlobStore> {
     const root = resolve(path);
     const info = await stat(root).catch((error: unknown) => {
-      const why = codeOf(error) === "ENOENT" ? "there is no such directory" : messageOf(error);
+      const why = errnoCodeOf(error) === "ENOENT" ? "there is no such directory" : messageOf(error);
       throw new BlobStoreError(root, why, error);
     });
     if (!info.isDirectory()) throw new BlobStoreError(root, "it is no directory");
@@ -88,7 +88,7 @@ export class DirectoryBlobStore implements BlobStore {
     checkBlobName(name);
     const path = join(this.location, name);
     const unfinished = join(this.location, UNFINISHED_DIRECTORY, `${name.split("/")[0]}~${randomUUID()}`);
-    const owner = await this.#withStoreError(() => ownerFor(this.location, name, UNFINISHED_DIRECTORY));
+    const owner = await this.#withStoreError(() => ownerOfNewBlob(this.location, name, UNFINISHED_DIRECTORY));
     const bytes = await this.#writeUnfinishedFile(unfinished, content, owner);
     try {
       return await this.#withStoreError(async () => {
@@ -99,7 +99,7 @@ export class DirectoryBlobStore implements BlobStore {
         return { name, bytes, modifiedAt: Math.floor(mtimeMs) };
       });
     } catch (error) {
-      if (codeOf((error as Error).cause) === "EEXIST") throw new BlobExistsError(name);
+      if (errnoCodeOf((error as Error).cause) === "EEXIST") throw new BlobExistsError(name);
       throw error;
     } finally {
       await rm(unfinished, { force: true });
@@ -167,7 +167,7 @@ export class DirectoryBlobStore implements BlobStore {
     try {
       return await this.#createInDirectory(dirname(name), owner, () => this.hardLink(from, to)); // fails if the file exists, unlike `rename`
     } catch (error) {
-      if (!NO_HARD_LINK_CODES.includes(codeOf(error))) throw error;
+      if (!NO_HARD_LINK_CODES.includes(errnoCodeOf(error))) throw error;
     }
     // Without hard links, a second file reserves the name. So nobody can create the blob between the check and `rename`.
     const reservation = join(this.location, UNFINISHED_DIRECTORY, reservationFileName(name));
@@ -212,7 +212,7 @@ export class DirectoryBlobStore implements BlobStore {
           : makeOwnedDirectories(owner, this.location, directory));
         return await create();
       } catch (error) {
-        if (codeOf(error) !== "ENOENT" || attempt === CREATE_ATTEMPTS) throw error;
+        if (errnoCodeOf(error) !== "ENOENT" || attempt === CREATE_ATTEMPTS) throw error;
       }
     }
   }
@@ -229,10 +229,10 @@ export class DirectoryBlobStore implements BlobStore {
   }
 
   async #toReadError(name: string, error: unknown): Promise<Error> {
-    if (codeOf(error) === "ENOENT") return new BlobMissingError(name);
+    if (errnoCodeOf(error) === "ENOENT") return new BlobMissingError(name);
     // If the directory itself can't be entered, every blob fails with the same code.
     const isBlobSpecific =
-      isFaultOfItem(error) &&
+      isFileSpecificError(error) &&
       (await stat(`${this.location}/.`).then(
         () => true,
         () => false,
@@ -281,7 +281,7 @@ async function removeIfEmpty(root: string, directory: string): Promise<boolean> 
 async function syncDirectories(top: string, directory: string): Promise<void> {
   for (let current = directory; ; current = dirname(current)) {
     await syncDirectoryAsync(current).catch((error: unknown) => {
-      if (!NO_DIRECTORY_SYNC_CODES.includes(codeOf(error))) throw error;
+      if (!NO_DIRECTORY_SYNC_CODES.includes(errnoCodeOf(error))) throw error;
     });
     if (current === top || current === dirname(current)) return;
   }
@@ -289,7 +289,7 @@ async function syncDirectories(top: string, directory: string): Promise<void> {
 
 /** A `catch` handler that ignores a file or directory that is missing or can't be used. */
 function ignoreFileError(error: unknown): undefined {
-  if (!isFaultOfItem(error)) throw error;
+  if (!isFileSpecificError(error)) throw error;
   return undefined;
 }
 
@@ -306,7 +306,7 @@ async function makeDirectory(path: string): Promise<void> {
     const { code, path: missing = path } = error as NodeJS.ErrnoException;
     if (code !== "ENOENT") throw error;
     await mkdir(missing, { mode: 0o700 }).catch((reason: unknown) => {
-      if (codeOf(reason) !== "EEXIST") throw reason;
+      if (errnoCodeOf(reason) !== "EEXIST") throw reason;
     });
     throw error;
   }

@@ -8,16 +8,16 @@ const GENERAL_FAULTS: readonly unknown[] = [
 ];
 
 /** True if the error may concern only one file or directory. File systems have too many codes for corruption to list those. */
-export function isFaultOfItem(error: unknown): boolean {
-  return codeOf(error) !== undefined && !hasErrorCode(error, GENERAL_FAULTS);
+export function isFileSpecificError(error: unknown): boolean {
+  return errnoCodeOf(error) !== undefined && !hasErrorCode(error, GENERAL_FAULTS);
 }
 
 /** A `catch` handler that turns a missing file into `undefined`. */
 export function absent(error: unknown): undefined {
-  if (codeOf(error) === "ENOENT") return undefined;
+  if (errnoCodeOf(error) === "ENOENT") return undefined;
   throw error;
 }
 
-export function codeOf(error: unknown): string | undefined {
+export function errnoCodeOf(error: unknown): string | undefined {
   return (error as NodeJS.ErrnoException | undefined)?.code;
 }

@@ -3,7 +3,7 @@ import { lstat, open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf } from "@quorate/base";
 import { isBlobName, type BlobInfo } from "./blob-store";
-import { absent, codeOf, isFaultOfItem } from "./directory-faults";
+import { absent, errnoCodeOf, isFileSpecificError } from "./directory-faults";
 import { BlobStoreError, BlobUnreadableError } from "./errors";
 
 /** One listing of the blobs in a directory; see `BlobStore.list`. */
@@ -52,7 +52,7 @@ export class DirectoryListing {
 
   #skip(directory: string, error: unknown): undefined {
     const containsPrefix = directory === "" || this.prefix.startsWith(`${directory}/`);
-    if (containsPrefix || this.skipped === undefined || !isFaultOfItem(error))
+    if (containsPrefix || this.skipped === undefined || !isFileSpecificError(error))
       throw new BlobStoreError(this.root, messageOf(error), error);
     this.skipped(new BlobUnreadableError(this.root, directory, messageOf(error), error));
     return undefined;
@@ -75,6 +75,6 @@ async function isOpenDenied(path: string): Promise<boolean | undefined> {
     await (await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)).close();
     return false;
   } catch (error) {
-    return codeOf(error) === "EACCES" || codeOf(error) === "EPERM" ? true : undefined;
+    return errnoCodeOf(error) === "EACCES" || errnoCodeOf(error) === "EPERM" ? true : undefined;
   }
 }

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { lstat, mkdir, open, rename, rmdir, stat, type FileHandle } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { absent, codeOf } from "./directory-faults";
+import { absent, errnoCodeOf } from "./directory-faults";
 
 export interface Owner {
   readonly uid: number;
@@ -19,7 +19,7 @@ function isRoot(): boolean {
  *
  * @param unfinished The directory in which the blob is written before it gets its name.
  */
-export async function ownerFor(root: string, name: string, unfinished: string): Promise<Owner | undefined> {
+export async function ownerOfNewBlob(root: string, name: string, unfinished: string): Promise<Owner | undefined> {
   if (!isRoot()) return undefined;
   let owner = await stat(root).catch(absent);
   const directories = pathPrefixes(dirname(name));
@@ -51,7 +51,7 @@ export async function makeOwnedDirectories(owner: Owner, root: string, relativeP
       // Another writer was faster, or the share can't rename directories.
       await rmdir(temporaryPath).catch(() => undefined);
       await makeOwnedDirectory(owner, path).catch((error: unknown) => {
-        if (codeOf(error) !== "EEXIST") throw error;
+        if (errnoCodeOf(error) !== "EEXIST") throw error;
       });
     }
   }

@@ -24,7 +24,7 @@ import {
   type WriteOptions,
 } from "./blob-store";
 import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
-import { hasObjects, bodyOf, hasCode, S3Bucket, type Failure, type S3Limits } from "./s3-bucket";
+import { hasObjects, bodyWithMd5, hasCode, S3Bucket, type Failure, type S3Limits } from "./s3-bucket";
 import { openWhereBackupsAre } from "../migrations/s3-escaped-prefix";
 import { refusesOneObject } from "./s3-refusals";
 
@@ -85,7 +85,7 @@ export class S3BlobStore implements BlobStore {
     const first = firstPart.done === true ? Buffer.alloc(0) : firstPart.value;
     const second = await parts.next();
     if (second.done === true) {
-      const put = new PutObjectCommand({ ...this.bucket.object(name), ...bodyOf(first) });
+      const put = new PutObjectCommand({ ...this.bucket.object(name), ...bodyWithMd5(first) });
       if (isUrgent) {
         await this.bucket.sendHedged(put, first.length);
         return { name, bytes: first.length, modifiedAt: Date.now() };
@@ -103,7 +103,7 @@ export class S3BlobStore implements BlobStore {
     let offset = 0;
     let size = Infinity;
     let failures = 0;
-    using retryStatus = this.bucket.troubles.ofNewRequest();
+    using retryStatus = this.bucket.troubles.trackRequest();
     while (offset < size) {
       const command = new GetObjectCommand({
         ...this.bucket.object(name),
@@ -220,7 +220,7 @@ export class S3BlobStore implements BlobStore {
   async #toReadError(name: string, error: BlobStoreError): Promise<Error> {
     if (await this.bucket.meansMissing(error, name)) return new BlobMissingError(name);
     if (!refusesOneObject(error)) return error;
-    return new BlobUnreadableError(this.location, name, this.bucket.reasonFor(error), error.cause);
+    return new BlobUnreadableError(this.location, name, this.bucket.describeError(error), error.cause);
   }
 
   async #upload(name: string, firstParts: readonly Buffer[], remainingParts: AsyncIterable<Buffer>): Promise<void> {
@@ -233,7 +233,7 @@ export class S3BlobStore implements BlobStore {
       if (PartNumber > PARTS_MAX)
         throw new BlobStoreError(this.location, `${name} is larger than a blob can be here`);
       const { ETag } = await this.bucket.send(
-        new UploadPartCommand({ ...upload, PartNumber, ...bodyOf(part) }),
+        new UploadPartCommand({ ...upload, PartNumber, ...bodyWithMd5(part) }),
       );
       Parts.push({ PartNumber, ETag });
       bytes += part.length;

@@ -191,7 +191,7 @@ export class S3Bucket implements AsyncDisposable {
     const isSlow = mayBeSlow(command);
     const clients = isSlow ? this.#slowRequestClients : this.#clients;
     const idleMs = isSlow ? this.limits.slowIdleMs : this.limits.idleMs;
-    using retryStatus = this.troubles.ofNewRequest();
+    using retryStatus = this.troubles.trackRequest();
     const attempt = (): Promise<Out> => this.#attempt(clients, command, signal ?? this.#closed.signal);
     return await this.#withRetries(attempt, { trouble: retryStatus, attemptsMax, idleMs });
   }
@@ -207,7 +207,7 @@ export class S3Bucket implements AsyncDisposable {
     command: Command<In, Out>,
     bytes: number,
   ): Promise<Out> {
-    using retryStatus = this.troubles.ofNewRequest();
+    using retryStatus = this.troubles.trackRequest();
     const done = new AbortController();
     const abort = (): void => done.abort(this.#closed.signal.reason);
     // `AbortSignal.any` would leave a record on the bucket's signal for each request.
@@ -261,7 +261,7 @@ export class S3Bucket implements AsyncDisposable {
   }
 
   /** Describes why {@link send} failed, without the bucket's location. */
-  reasonFor(error: BlobStoreError): string {
+  describeError(error: BlobStoreError): string {
     return describeFailure(error.cause as Failure, this.limits.idleMs);
   }
 
@@ -386,7 +386,7 @@ function createClient(
 }
 
 /** Returns the body of an upload with its MD5. Buckets with Object Lock reject uploads without a checksum. */
-export function bodyOf(content: Buffer): { Body: Buffer; ContentMD5: string } {
+export function bodyWithMd5(content: Buffer): { Body: Buffer; ContentMD5: string } {
   return { Body: content, ContentMD5: createHash("md5").update(content).digest("base64") };
 }
 

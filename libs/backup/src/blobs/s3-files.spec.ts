@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { s3FilesIn, useS3Files } from "./s3-files";
+import { s3FilesFromEnv, useS3Files } from "./s3-files";
 
 describe("a service's files for S3", () => {
   let directory: string;
@@ -42,7 +42,7 @@ describe("a service's files for S3", () => {
         AWS_CONFIG_FILE: configFile,
         AWS_PROFILE: "agent",
       };
-      using _files = await useS3Files(s3FilesIn(service), env);
+      using _files = await useS3Files(s3FilesFromEnv(service), env);
       expect(env).toEqual({
         ...own,
         AWS_REGION: "north",
@@ -61,7 +61,7 @@ describe("a service's files for S3", () => {
       https_proxy: "http://me:secret@proxy.test",
       HTTP_PROXY: "proxy.test",
     };
-    expect(s3FilesIn(variables)).toEqual({ endpoint: "https://s3.test/" });
+    expect(s3FilesFromEnv(variables)).toEqual({ endpoint: "https://s3.test/" });
     const env = { http_proxy: "" };
     using _files = await useS3Files({ variables }, env);
     expect(env).toEqual({ ...keys, http_proxy: "", HTTPS_PROXY: variables.https_proxy });

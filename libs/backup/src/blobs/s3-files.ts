@@ -32,7 +32,7 @@ const CREDENTIAL_VARIABLES = [
 const PROXY_VARIABLES = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
 
 /** Returns the settings in these variables that are no secret, or `undefined` if there are none. */
-export function s3FilesIn(env: Variables): S3Files | undefined {
+export function s3FilesFromEnv(env: Variables): S3Files | undefined {
   const { AWS_SHARED_CREDENTIALS_FILE: credentials, AWS_CONFIG_FILE: config, AWS_PROFILE: profile } = env;
   const bundle = env["AWS_CA_BUNDLE"];
   const endpoint = URL.parse(env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || "");

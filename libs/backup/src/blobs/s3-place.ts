@@ -1,4 +1,4 @@
-import { proxiesIn } from "@quorate/base";
+import { readProxySettings } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import { fromIni } from "@aws-sdk/credential-provider-ini";
 import { defaultProvider } from "@aws-sdk/credential-provider-node";
@@ -69,7 +69,7 @@ export async function resolveS3Config(url: URL, warn: (text: string) => void = (
   const path = url.pathname.replace(/^\/+|\/+$/g, "");
   const escapedPrefix = path === "" ? "" : `${path}/`;
   const trust = await trustWith(env["AWS_CA_BUNDLE"] || profile["ca_bundle"], warn);
-  const connections = { trust, proxies: proxiesIn(env, "S3", warn) };
+  const connections = { trust, proxies: readProxySettings(env, "S3", warn) };
   const endpointPath = endpointBasePath(endpoint, url.host, warn);
   return {
     bucket: url.host,

@@ -16,7 +16,7 @@ export class S3Troubles {
     return [...this.#reasons.values()].at(-1);
   }
 
-  ofNewRequest(): RequestTrouble {
+  trackRequest(): RequestTrouble {
     const clear = (): void => void this.#reasons.delete(request);
     const recordFailure = (reason: string): void => {
       clear();

@@ -38,7 +38,7 @@ export function timesWithoutBranch(backups: readonly Backup[]): number[] {
 }
 
 /** Agents and members of earlier builds drop the origin, so the newest backup of a history may lack it. */
-export function firstOriginIn(backups: readonly Backup[]): Origin | undefined {
+export function findFirstOrigin(backups: readonly Backup[]): Origin | undefined {
   return backups.find(({ lineage }) => lineage?.origin !== undefined)?.lineage?.origin;
 }
 

@@ -14,12 +14,12 @@ export function decodeLineageBlob(
 ): BackupLineage {
   const [body = "", seal = ""] = Buffer.from(bytes).toString("utf8").split("\n");
   if ((backup.encryption === undefined || key !== undefined) && !isSealed(body, seal, key)) return {};
-  const { lineage, ...rest } = history.parse(historyFieldsIn(body, backup.id));
+  const { lineage, ...rest } = history.parse(parseHistoryFields(body, backup.id));
   return lineage ? { ...rest, lineage: { ...lineage, clusterId: backup.clusterId } } : {};
 }
 
 /** Returns the JSON that a manifest of today would have for the text of this backup. It checks no seal. */
-export function historyFieldsIn(text: string, id: string): object {
+export function parseHistoryFields(text: string, id: string): object {
   const { format, backup, branch, endDigest, keyCount, isLeaderless, ...lineage } = parseFirstLine(text);
   const fields = { lineage, branch, endDigest, keyCount, isLeaderless };
   return format === 1 && backup === id && history.safeParse(fields).success ? fields : {};

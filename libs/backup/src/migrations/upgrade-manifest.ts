@@ -4,7 +4,7 @@
  */
 import * as z from "zod";
 import { packTimestamps } from "../packed-marks";
-import { historyFieldsIn } from "./lineage-blob";
+import { parseHistoryFields } from "./lineage-blob";
 
 /** Tells apart the histories of one cluster id, even if the blob `lineage` is lost. */
 export interface HistoryLabel {
@@ -29,7 +29,7 @@ export function upgradeManifest(json: unknown): { readonly json: unknown; readon
   const streamFields = format === 3 ? streamManifestSchema.safeParse(json).data : undefined;
   if (streamFields !== undefined) {
     const { lineageText, ...fields } = streamFields;
-    return { json: { ...fields, ...historyFieldsIn(lineageText, streamFields.id) } };
+    return { json: { ...fields, ...parseHistoryFields(lineageText, streamFields.id) } };
   }
   const fields = format === 1 || format === 2 ? chainManifestSchema.safeParse(json).data : undefined;
   if (fields === undefined) return { json };

@@ -1,7 +1,7 @@
 import type { Clock, Scheduler, Timer } from "../clock";
 
 interface ScheduledTask {
-  readonly at: number;
+  readonly dueAt: number;
   readonly sequence: number;
   readonly task: () => void;
   cancelled: boolean;
@@ -25,7 +25,7 @@ export class VirtualTime implements Clock, Scheduler {
   }
 
   setTimer(delayMs: number, task: () => void): Timer {
-    const scheduled: ScheduledTask = { at: this.#now + Math.max(0, delayMs), sequence: this.#nextSequence, task, cancelled: false };
+    const scheduled: ScheduledTask = { dueAt: this.#now + Math.max(0, delayMs), sequence: this.#nextSequence, task, cancelled: false };
     this.#nextSequence += 1;
     this.#push(scheduled);
     return {
@@ -39,7 +39,7 @@ export class VirtualTime implements Clock, Scheduler {
   step(): boolean {
     for (let scheduled = this.#pop(); scheduled !== undefined; scheduled = this.#pop()) {
       if (scheduled.cancelled) continue;
-      this.#now = scheduled.at;
+      this.#now = scheduled.dueAt;
       scheduled.task();
       return true;
     }
@@ -49,7 +49,7 @@ export class VirtualTime implements Clock, Scheduler {
   /** Runs all tasks that are due within the next `durationMs`, and then sets the time to the end of this period. */
   advance(durationMs: number): void {
     const end = this.#now + durationMs;
-    for (let next = this.#heap[0]; next !== undefined && next.at <= end; next = this.#heap[0]) {
+    for (let next = this.#heap[0]; next !== undefined && next.dueAt <= end; next = this.#heap[0]) {
       if (next.cancelled) this.#pop();
       else this.step();
     }
@@ -88,5 +88,5 @@ export class VirtualTime implements Clock, Scheduler {
 }
 
 function runsBefore(a: ScheduledTask, b: ScheduledTask): boolean {
-  return a.at < b.at || (a.at === b.at && a.sequence < b.sequence);
+  return a.dueAt < b.dueAt || (a.dueAt === b.dueAt && a.sequence < b.sequence);
 }

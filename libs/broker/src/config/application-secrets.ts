@@ -13,9 +13,9 @@ import { basename, join } from "node:path";
 import { editedText, hasErrorCode, messageOf, printable } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import { eventPrefixBytes } from "@quorate/protocol";
-import { BrokerAccessError, identityIn } from "@quorate/transport-nats";
+import { BrokerAccessError, readBrokerIdentity } from "@quorate/transport-nats";
 import type { BrokerLogin } from "./broker-users";
-import { readEventPrefixes, secretFilesOf, secretPathOf } from "./credential-files";
+import { readEventPrefixes, secretFileNames, findSecretPath } from "./credential-files";
 
 /** The content of `applications.txt`: whether each secret gives access, by the name of its file. */
 export type SecretList = ReadonlyMap<string, "admitted" | "removed">;
@@ -44,8 +44,8 @@ export function listApplications(
 ): string[] {
   const previousList = parseSecretList(readListText(directory) ?? "");
   const existingFiles = listFiles(directory);
-  const admitted = users.map((name) => basename(secretPathOf(directory, name)));
-  const removedFiles = earlierUsers.filter((name) => !users.includes(name)).flatMap(secretFilesOf);
+  const admitted = users.map((name) => basename(findSecretPath(directory, name)));
+  const removedFiles = earlierUsers.filter((name) => !users.includes(name)).flatMap(secretFileNames);
   const files = [...new Set([...previousList.keys(), ...existingFiles, ...removedFiles])].filter(
     (file) => CLIENT_SECRET_FILE.test(file) || (admitsAdmins && ADMIN_SECRET_FILE.test(file)),
   );
@@ -85,16 +85,16 @@ export function applicationLogins(
     );
   const admins = files.flatMap((file): BrokerLogin[] => {
     const name = ADMIN_SECRET_FILE.exec(file)?.[1];
-    return name === undefined ? [] : [{ name, roles: ["admin"], ...identityIn(join(directory, file)) }];
+    return name === undefined ? [] : [{ name, roles: ["admin"], ...readBrokerIdentity(join(directory, file)) }];
   });
   const applications = [...names].map((name): BrokerLogin => ({
     name,
     roles: ["client"],
     eventPrefixes: readEventPrefixes(directory, name)?.map(eventPrefixBytes),
-    ...identityIn(
+    ...readBrokerIdentity(
       join(
         directory,
-        secretFilesOf(name).find((file) => files.includes(file))!,
+        secretFileNames(name).find((file) => files.includes(file))!,
       ),
     ),
   }));

@@ -1,6 +1,6 @@
 import { ANONYMOUS_USER, type ClusterName } from "@quorate/protocol";
 import { brokerPermissions, Subjects, type BrokerPermissions, type BrokerRole } from "@quorate/wire";
-import { loginOf, loginOfUser, type BrokerIdentity } from "@quorate/transport-nats";
+import { inboxTokenForKey, inboxTokenForUser, type BrokerIdentity } from "@quorate/transport-nats";
 import { quoted } from "./broker-config";
 
 export type BrokerLogin = PlannedLogin & BrokerIdentity;
@@ -77,7 +77,7 @@ export function accountUsersText(cluster: ClusterName, logins: readonly BrokerLo
 
 /** Returns the subject token that identifies the user's inboxes. */
 export function inboxTokenOf(identity: BrokerIdentity): string {
-  return "user" in identity ? loginOfUser(identity.user) : (identity.login ?? loginOf(identity.publicKey));
+  return "user" in identity ? inboxTokenForUser(identity.user) : (identity.login ?? inboxTokenForKey(identity.publicKey));
 }
 
 function formatLogins(cluster: ClusterName, logins: readonly BrokerLogin[]): string[] {
@@ -109,7 +109,7 @@ export function developmentUsersText(cluster: string, serviceKey: string, passwo
     ],
   });
   const noPublish = ["event.>", "audit.>", "backup.event.>", "inbox.*.*.r.*", "inbox.*.*.i.*"];
-  const noSubscribe = [...REQUEST_GROUPS.map((group) => `${group}.>`), "backup.*", `inbox.${loginOf(serviceKey)}.>`];
+  const noSubscribe = [...REQUEST_GROUPS.map((group) => `${group}.>`), "backup.*", `inbox.${inboxTokenForKey(serviceKey)}.>`];
   return formatAuthorization([
     `    { nkey: ${quoted(serviceKey)} }`,
     `    { user: ${quoted(ANONYMOUS_USER)}, password: ${quoted(password)}, permissions {`,

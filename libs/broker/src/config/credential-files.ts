@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { editedText, hasErrorCode, messageOf } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import { isEventPrefix } from "@quorate/protocol";
-import { BrokerAccessError, newBrokerCredentials, publicKeyIn } from "@quorate/transport-nats";
+import { BrokerAccessError, newBrokerCredentials, readPublicKey } from "@quorate/transport-nats";
 
 /**
  * Writes the secret of a new user to a file that only its owner may read.
@@ -25,17 +25,17 @@ export function writeNewCredentials(path: string): string {
  * @throws {BrokerAccessError} The existing file holds no secret of a user.
  */
 export function keepOrWriteCredentials(path: string): string {
-  return existsSync(path) ? publicKeyIn(path) : writeNewCredentials(path);
+  return existsSync(path) ? readPublicKey(path) : writeNewCredentials(path);
 }
 
 /** Returns the names that the file of a user's secret may have. The first that exists counts. */
-export function secretFilesOf(name: string): string[] {
+export function secretFileNames(name: string): string[] {
   return ["creds", "password", "nkey"].map((kind) => `${name}.${kind}`);
 }
 
 /** Returns the path of a user's secret: an existing file in the directory, or else the path for a new nkey. */
-export function secretPathOf(directory: string, name: string): string {
-  const paths = secretFilesOf(name).map((file) => join(directory, file));
+export function findSecretPath(directory: string, name: string): string {
+  const paths = secretFileNames(name).map((file) => join(directory, file));
   return paths.find((path) => existsSync(path)) ?? paths.at(-1)!;
 }
 

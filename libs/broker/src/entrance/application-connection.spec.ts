@@ -1,6 +1,6 @@
 import { Duplex } from "node:stream";
 import { setImmediate as turn } from "node:timers/promises";
-import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { IncompleteRequests, LargeRequests, NO_PRESSURE } from "@quorate/memory";
 import { ApplicationConnection } from "./application-connection";
 import type { ResponseWriter } from "./gateway-link";
@@ -73,7 +73,7 @@ function connect(shared = entrance(), hasSecret = false, inboxPrefix = hasSecret
         flush,
         takes: (subject) => state.serves && subject.startsWith("quorate.c.kv."),
         call: ({ payload, headers }, respond) =>
-          state.serves && calls.push({ value: textOf(payload), headers, respond }) > 0,
+          state.serves && calls.push({ value: decodeUtf8(payload), headers, respond }) > 0,
       }),
     },
   );

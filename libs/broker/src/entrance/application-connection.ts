@@ -19,7 +19,7 @@ import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
 import { NO_ROOM, serviceErrorHeaders, subjectMatches, type Headers } from "@quorate/transport";
 import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
 import type { ResponseWriter, GatewayLink } from "./gateway-link";
-import { commandOf, guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
+import { parseNatsCommand, guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
 import { needsQuorum } from "./lame-duck";
 import { LINE_END, NatsPipe } from "./nats-pipe";
 import { StandInPongs } from "./stand-in-pongs";
@@ -158,7 +158,7 @@ export class ApplicationConnection {
 
   #handleClientLine(text: string): number | undefined {
     const { hasSecret } = this.options;
-    const command = hasSecret ? commandOf(text) : guardedCommand(text, this.options);
+    const command = hasSecret ? parseNatsCommand(text) : guardedCommand(text, this.options);
     if (command === undefined) {
       if (!hasSecret) return undefined;
       this.#disableBypass(); // the line may be a login as another user

@@ -11,7 +11,7 @@ describe("ApplicationInboxes", () => {
   it.each([
     [{ nkey: "USHOP", sig: "s", jwt: "", no_responders: true }, "quorate.c.inbox.USHOP."],
     [{ user: "till.1", pass: "p" }, "quorate.c.inbox.till%2e1."],
-  ])("finds the inboxes of %j", (login, prefix) => expect(inboxes.prefixOf(login)).toBe(prefix));
+  ])("finds the inboxes of %j", (login, prefix) => expect(inboxes.findInboxPrefix(login)).toBe(prefix));
 
   it.each([
     {},
@@ -22,5 +22,5 @@ describe("ApplicationInboxes", () => {
     { nkey: "USHOP", NKEY: "UBACKUP" },
     { nkey: "USHOP", "n\u212aey": "UBACKUP" },
     { nkey: "USHOP", jwt: "j" },
-  ])("leaves %j to the broker", (login) => expect(inboxes.prefixOf(login)).toBeUndefined());
+  ])("leaves %j to the broker", (login) => expect(inboxes.findInboxPrefix(login)).toBeUndefined());
 });

@@ -32,7 +32,7 @@ export class ApplicationInboxes {
    * @param login The fields of a `CONNECT` line.
    * @returns The prefix of the application's inboxes. `undefined` if the broker might take the client for any other user.
    */
-  prefixOf(login: Readonly<Record<string, unknown>>): string | undefined {
+  findInboxPrefix(login: Readonly<Record<string, unknown>>): string | undefined {
     const { nkey, user, jwt, auth_token: token } = login;
     const isUnambiguous =
       Object.keys(login).every((name) => LOWERCASE_FIELD.test(name)) &&

@@ -1,5 +1,5 @@
 import { ANONYMOUS_INBOX, ANONYMOUS_USER } from "@quorate/protocol";
-import { loginOf } from "@quorate/transport-nats";
+import { inboxTokenForKey } from "@quorate/transport-nats";
 import { REFUSED_PREFIX } from "../config/broker-users";
 
 export interface InboxGuardOptions {
@@ -38,7 +38,7 @@ const SIZE = /^\d{1,9}$/;
  * @returns `undefined` if the line is no command of a client.
  */
 export function guardedCommand(line: string, options: InboxGuardOptions): Command | undefined {
-  const command = commandOf(line);
+  const command = parseNatsCommand(line);
   if (command === undefined) return undefined;
   const { verb, args, reply } = command;
   const isForbidden =
@@ -47,7 +47,7 @@ export function guardedCommand(line: string, options: InboxGuardOptions): Comman
 }
 
 /** Parses a client's line like {@link parseGuardedCommand}, but forbids nothing. */
-export function commandOf(line: string): Command | undefined {
+export function parseNatsCommand(line: string): Command | undefined {
   const [first = "", ...args] = line.match(/[^ \t\r\n]+/g) ?? [];
   const verb = first.toUpperCase();
   const [min, max] = ARGUMENT_COUNTS.get(verb) ?? [];
@@ -75,6 +75,6 @@ function matchesForeignSubjects(subject: string, { sharesInboxes }: InboxGuardOp
 function isForeignReply(reply: string, { onlyKey }: InboxGuardOptions): boolean {
   const [root, , group, user] = reply.split(".", 4);
   // A client names its inbox after its login, also if the proxy has ignored that.
-  const hasSecret = onlyKey === undefined ? user !== ANONYMOUS_USER : user === loginOf(onlyKey);
+  const hasSecret = onlyKey === undefined ? user !== ANONYMOUS_USER : user === inboxTokenForKey(onlyKey);
   return root === "q" || (root === "quorate" && (group !== "inbox" || hasSecret));
 }

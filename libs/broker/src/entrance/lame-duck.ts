@@ -59,7 +59,7 @@ function isSerializable(range: Uint8Array): boolean {
 
 export class LameDuck {
   /** The connected clients, with the times at which they connected and got the lame duck notice. */
-  readonly #clients = new Map<ClientConnection, { readonly cameAt: number; notifiedAt?: number }>();
+  readonly #clients = new Map<ClientConnection, { readonly connectedAt: number; notifiedAt?: number }>();
   /** The addresses of all brokers, with the time since which they are no longer announced. A partitioned broker stops announcing the others. */
   readonly #urls = new Map<string, number>();
   /** For each host, the number of connections that were just closed and have not tried to reconnect yet. */
@@ -70,7 +70,7 @@ export class LameDuck {
 
   /** @returns The function to call when the connection has ended. */
   add(client: ClientConnection): () => void {
-    this.#clients.set(client, { cameAt: this.clock.now() });
+    this.#clients.set(client, { connectedAt: this.clock.now() });
     return () => void this.#clients.delete(client);
   }
 
@@ -99,7 +99,7 @@ export class LameDuck {
     let notifiedCount = 0;
     const partitionedAt = (this.#partitionedAt ??= now);
     for (const [client, times] of this.#clients) {
-      const { cameAt: connectedAt, notifiedAt } = times;
+      const { connectedAt, notifiedAt } = times;
       const mayStay = now - connectedAt < Math.min(connectedAt - partitionedAt, STAY_MS_MAX);
       if (notifiedAt !== undefined) {
         if (now - notifiedAt < GRACE_MS && isPartitioned) continue;

@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { EMPTY_BYTES, systemClock, textOf, utf8 } from "@quorate/base";
+import { EMPTY_BYTES, systemClock, decodeUtf8, utf8 } from "@quorate/base";
 import { SILENT_LOGGER } from "@quorate/telemetry";
 import { startNatsServer, testCertificate, testKey, type NatsServer } from "@quorate/testing";
-import { brokerAccess, loginOf, NatsTransport, type BrokerSettings } from "@quorate/transport-nats";
+import { brokerAccess, inboxTokenForKey, NatsTransport, type BrokerSettings } from "@quorate/transport-nats";
 import { brokerUsersText, developmentUsersText } from "../config/broker-users";
 import { writeNewCredentials } from "../config/credential-files";
 import { freePort } from "@quorate/programs";
@@ -119,7 +119,7 @@ describe("NatsEntrance", () => {
     async function answerers(client: Transport, subject: string, payload = EMPTY_BYTES): Promise<string[]> {
       const asked = Array.from({ length: 50 }, () => requestOnce(client, subject, payload, 10_000));
       const nameIn = (response: Uint8Array): string =>
-        textOf(response.subarray(0, response.length - payload.length));
+        decodeUtf8(response.subarray(0, response.length - payload.length));
       return [...new Set((await Promise.all(asked)).map((response) => nameIn(response!)))].sort();
     }
 
@@ -146,7 +146,7 @@ describe("NatsEntrance", () => {
       const till = { ...settings(), natsUrl: [url.replace("//", "//till:right@")] };
       const listener = await open(till);
       const heard: string[] = [];
-      listener.subscribe("quorate.c.inbox.till.>", ({ payload }) => heard.push(textOf(payload)));
+      listener.subscribe("quorate.c.inbox.till.>", ({ payload }) => heard.push(decodeUtf8(payload)));
       await listener.flush();
       const asker = await open(till);
       // The broker has copied the first response to all subscribers before it reads the second one.
@@ -221,7 +221,7 @@ describe("NatsEntrance", () => {
       const client = await open(settings());
       const counted = async (): Promise<number> => {
         const response = await requestOnce(client, "$SRV.STATS", EMPTY_BYTES, 10_000);
-        return (JSON.parse(textOf(response!)) as { endpoints: { num_requests: number }[] }).endpoints[0]!
+        return (JSON.parse(decodeUtf8(response!)) as { endpoints: { num_requests: number }[] }).endpoints[0]!
           .num_requests;
       };
       await other.stop();
@@ -278,7 +278,7 @@ describe("NatsEntrance", () => {
         { natsUrl: [options.url], brokerCredentials },
       ]) {
         await using app = await open(settings);
-        app.publish("quorate.c.kv.put", EMPTY_BYTES, { reply: `quorate.c.inbox.${loginOf(onlyKey)}.a.r.1` });
+        app.publish("quorate.c.kv.put", EMPTY_BYTES, { reply: `quorate.c.inbox.${inboxTokenForKey(onlyKey)}.a.r.1` });
         const result = await new Promise((done) =>
           app.request("quorate.c.kv.put", EMPTY_BYTES, { timeoutMs: 4000 }, done),
         );

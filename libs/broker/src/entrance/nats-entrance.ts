@@ -190,7 +190,7 @@ export class NatsEntrance {
     const hasSecret = !login.includes(this.password);
     broker.unpipe(client);
     const fields = parseFields(login, "CONNECT") ?? {};
-    const inboxPrefix = hasSecret ? this.options.inboxes?.prefixOf(fields) : "";
+    const inboxPrefix = hasSecret ? this.options.inboxes?.findInboxPrefix(fields) : "";
     // Only the broker confirms each command, takes the headers off a response, or copies it to a shared inbox.
     const { verbose, headers } = fields;
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;

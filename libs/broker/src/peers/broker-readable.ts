@@ -1,4 +1,4 @@
-import { certificatesIn, readNow, readTlsFiles, type TlsFiles } from "@quorate/tls";
+import { parseCertificates, readNow, readTlsFiles, type TlsFiles } from "@quorate/tls";
 
 /** Matches PEM files that Go can't read. Go skips a block that doesn't begin a line, as after a byte order mark, and doesn't know OpenSSL's TRUSTED blocks. */
 const UNREADABLE_PEM = /[^\n]-----BEGIN |-----BEGIN TRUSTED /;
@@ -16,7 +16,7 @@ export function whyBrokerCannotRead(files: TlsFiles, read = readNow): string | u
   );
   if (unreadablePath !== undefined)
     return `nats-server can't read ${unreadablePath}: it has a byte order mark, or is not plain PEM`;
-  const certificates = certificatesIn(Buffer.from([cert, ...ca].join("")));
+  const certificates = parseCertificates(Buffer.from([cert, ...ca].join("")));
   const { asymmetricKeyType, asymmetricKeyDetails } = certificates[0]!.publicKey;
   const keyType = asymmetricKeyDetails?.namedCurve ?? String(asymmetricKeyType);
   if (!KEY_TYPES.has(keyType)) return `nats-server knows no keys of the type ${keyType}`;

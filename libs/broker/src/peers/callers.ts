@@ -4,7 +4,7 @@ import { isEncryptedUrl } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 import { HANDSHAKE_MS, TlsTermination } from "@quorate/tls";
 import { spokenUrls, type PeerOptions } from "./peer-options";
-import { peerTlsOf } from "./peer-tls";
+import { peerServerTls } from "./peer-tls";
 
 /** A broker's first line has a few hundred bytes. */
 const LINE_BYTES_MAX = 64 * 1024;
@@ -20,7 +20,7 @@ export class Callers implements Disposable {
   async listen(options: PeerOptions, logger: Logger): Promise<void> {
     const opened = (socket: Socket): void => this.#readClusterName(socket);
     for (const url of options.listenPeerUrls.map(spokenUrls(options, []))) {
-      const tls = isEncryptedUrl(url) ? peerTlsOf(options) : undefined;
+      const tls = isEncryptedUrl(url) ? peerServerTls(options) : undefined;
       const termination = tls && new TlsTermination(tls, { now: () => performance.now(), opened, logger });
       const server = createServer((socket) => {
         this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));

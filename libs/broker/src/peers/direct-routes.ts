@@ -69,7 +69,7 @@ export function directRoutes(
  *
  * @throws {TlsFilesError} A file can't be used.
  */
-export function reasonInFiles(options: PeerOptions): string | undefined {
+export function reasonForRelayInFiles(options: PeerOptions): string | undefined {
   if (!options.listenPeerUrls.some(isEncryptedUrl) && !encryptsPlainUrls(options)) return undefined;
   return (
     whyBrokerCannotRead({ ...brokerTls(options), flags: PEER_FLAGS }) ??

@@ -11,8 +11,8 @@ describe("a broker that accepts a connection, and is slow to greet", () => {
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const serverInfos = new ServerInfoReader({ listenPeerUrls: [] } as unknown as PeerOptions, [url]);
 
-    const patient = serverInfos.of(url, 200, 60_000);
-    expect(await serverInfos.of(url, 300)).toMatchObject({ code: "silent" });
+    const patient = serverInfos.read(url, 200, 60_000);
+    expect(await serverInfos.read(url, 300)).toMatchObject({ code: "silent" });
     for (const socket of sockets) socket.end('INFO {"cluster":"c","server_name":"m2","server_id":"N1"}\r\n');
     expect(await patient).toEqual({ cluster: "c", server: "m2", id: "N1" });
   });

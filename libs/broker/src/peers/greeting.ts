@@ -5,7 +5,7 @@ import { startTimer, type Timer } from "@quorate/base";
 import type { TlsDialer } from "@quorate/tls";
 import { dialPeer } from "./dial-peer";
 import { encryptsPlainUrls, spokenUrls, type PeerOptions } from "./peer-options";
-import { peerDialerOf } from "./peer-tls";
+import { createPeerDialer } from "./peer-tls";
 
 /** The INFO that a broker sends first to whoever connects to its peer URL. */
 export interface NatsServerInfo {
@@ -37,7 +37,7 @@ export class ServerInfoReader {
   ) {
     this.#toEffectiveUrl = spokenUrls(options, urls);
     const isEncrypted = encryptsPlainUrls(options, urls) || urls.some(isEncryptedUrl);
-    this.#tls = isEncrypted ? peerDialerOf(options, {}, { isShortLived }) : undefined;
+    this.#tls = isEncrypted ? createPeerDialer(options, {}, { isShortLived }) : undefined;
   }
 
   /**
@@ -45,7 +45,7 @@ export class ServerInfoReader {
    *
    * @param graceMs The extra time for a process that has accepted the connection.
    */
-  of(peerUrl: string, withinMs: number, graceMs = 0): Promise<NatsServerInfo | Error> {
+  read(peerUrl: string, withinMs: number, graceMs = 0): Promise<NatsServerInfo | Error> {
     return new Promise((resolve) => {
       let isSecured = false;
       const socket = this.#dial(peerUrl, () => (isSecured = socket instanceof TLSSocket));

@@ -58,7 +58,7 @@ export class PeerRelay {
   }
 
   /** Opens a loopback port whose connections are relayed to another member, and returns its URL for the broker to dial. */
-  async addressFor(peerUrl: string, caller: PeerCaller): Promise<string> {
+  async openTunnel(peerUrl: string, caller: PeerCaller): Promise<string> {
     // The broker tries every second, so a problem is logged only when it changes.
     let problem: string | undefined;
     const { server, port } = await this.dependencies.loopback.listen((broker) => {

@@ -1,7 +1,7 @@
 import type { X509Certificate } from "node:crypto";
-import { tlsOptionsOf } from "@quorate/options";
+import { toTlsOptions } from "@quorate/options";
 import {
-  certificatesIn,
+  parseCertificates,
   readTlsFiles,
   TlsDialer,
   TlsFilesError,
@@ -24,13 +24,13 @@ export const PEER_CLIENT_FLAGS: TlsFlags = {
 };
 
 /** Returns how a member accepts encrypted connections of other members, or `undefined` without a certificate. */
-export function peerTlsOf(options: PeerOptions): TlsOptions | undefined {
+export function peerServerTls(options: PeerOptions): TlsOptions | undefined {
   const { tlsMinVersion = "TLS1.2", tlsMaxVersion = "TLS1.3", cipherSuites } = options;
   const shared = { tlsMinVersion, tlsMaxVersion, cipherSuites };
   // Nobody checks a generated certificate. So it is never written to a file, and needs no names.
   if (usesGeneratedCertificates(options))
-    return tlsOptionsOf({ ...shared, autoTls: true, clientCertAuth: false });
-  const serverTls = tlsOptionsOf({
+    return toTlsOptions({ ...shared, autoTls: true, clientCertAuth: false });
+  const serverTls = toTlsOptions({
     ...shared,
     certFile: options.peerCertFile,
     keyFile: options.peerKeyFile,
@@ -84,7 +84,7 @@ function trustsClients(options: PeerOptions): boolean {
 /** Returns the CA certificates in a file, or none if it is unusable. The code that needs the file reports what is wrong with it. */
 function readCaCertificates(trustedCa: string | undefined): readonly X509Certificate[] {
   try {
-    return (readTlsFiles({ trustedCa }).ca ?? []).flatMap((pem) => certificatesIn(Buffer.from(pem)));
+    return (readTlsFiles({ trustedCa }).ca ?? []).flatMap((pem) => parseCertificates(Buffer.from(pem)));
   } catch (error) {
     if (error instanceof TlsFilesError) return [];
     throw error;
@@ -96,7 +96,7 @@ function readCaCertificates(trustedCa: string | undefined): readonly X509Certifi
  *
  * @throws {TlsFilesError}
  */
-export function peerDialerOf(
+export function createPeerDialer(
   options: PeerOptions,
   dependencies: TlsGuardDependencies = {},
   { isShortLived = false } = {},
@@ -108,7 +108,7 @@ export function peerDialerOf(
     peerCrlFile: crl,
   } = options;
   const { peerCertAllowedCn: commonNames, peerCertAllowedHostname: hostnames } = options;
-  const serverTls = peerTlsOf(options);
+  const serverTls = peerServerTls(options);
   const isGenerated = usesGeneratedCertificates(options);
   const hasClientPair = cert !== undefined && key !== undefined;
   return new TlsDialer(

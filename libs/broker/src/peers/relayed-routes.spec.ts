@@ -7,7 +7,7 @@ import { testCertificate, testKey } from "@quorate/testing";
 import { freePort } from "@quorate/programs";
 import { issueCertificate } from "@quorate/tls";
 import type { BrokerRoutes } from "./broker-routes";
-import { reasonInFiles } from "./direct-routes";
+import { reasonForRelayInFiles } from "./direct-routes";
 import { ServerInfoReader } from "./greeting";
 import type { PeerOptions } from "./peer-options";
 import { peerWeaknesses } from "./peer-tls";
@@ -127,9 +127,9 @@ describe("relayedRoutes", () => {
       expect(await heard(client, admitting)).toBe(HELLO);
 
     const [https, http] = [{ listenPeerUrls: ["https://m1:2380"] }, { listenPeerUrls: ["http://m1:2380"] }];
-    expect(reasonInFiles({ ...shared, ...https })).toContain("same CA");
+    expect(reasonForRelayInFiles({ ...shared, ...https })).toContain("same CA");
     expect(
-      reasonInFiles({ ...shared, ...https, trustedCaFile: testCertificate("intruder") }),
+      reasonForRelayInFiles({ ...shared, ...https, trustedCaFile: testCertificate("intruder") }),
     ).toBeUndefined();
     const cases = [
       { ...shared, ...https },
@@ -143,8 +143,8 @@ describe("relayedRoutes", () => {
   it("doesn't seem to refuse a certificate while its broker is down", async () => {
     const url = `https://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
     await member({ ...identity("server"), peerCertAllowedCn: ["server"] }, url, []);
-    const greet = (name: "server" | "replacement"): ReturnType<ServerInfoReader["of"]> =>
-      new ServerInfoReader({ listenPeerUrls: [], ...identity(name) }, [url]).of(url, 60_000);
+    const greet = (name: "server" | "replacement"): ReturnType<ServerInfoReader["read"]> =>
+      new ServerInfoReader({ listenPeerUrls: [], ...identity(name) }, [url]).read(url, 60_000);
     expect(await greet("replacement")).toMatchObject({ code: "turned-away" });
     expect(await greet("server")).toEqual(new Error("it closed the connection"));
   });

@@ -6,7 +6,7 @@ import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } f
 import { LoopbackTls } from "./loopback-tls";
 import { spokenUrls, type PeerOptions } from "./peer-options";
 import { PeerRelay } from "./peer-relay";
-import { peerDialerOf, peerTlsOf } from "./peer-tls";
+import { createPeerDialer, peerServerTls } from "./peer-tls";
 import { RouteList } from "./route-list";
 
 /** Advertised by a member that has only unix sockets. Nobody can connect there (RFC 2606). */
@@ -32,7 +32,7 @@ export async function relayedRoutes(
   const routes = new RouteList();
   const toEffectiveUrl = spokenUrls(options, [...others, ...laterPeerUrls]);
   const openTunnel = (url: string): Promise<string> =>
-    relay.addressFor(toEffectiveUrl(url), { tls: dialer, own: options });
+    relay.openTunnel(toEffectiveUrl(url), { tls: dialer, own: options });
   let broker: RunningBroker | undefined;
   const connect = (peerUrl: string): void => {
     const address = withoutScheme(peerUrl);
@@ -46,12 +46,12 @@ export async function relayedRoutes(
   const scheme = options.listenPeerUrls.some(isEncryptedUrl) ? "https" : "http";
   const onGossip = (address: string): void => connect(`${scheme}://${address}`);
   const relay = new PeerRelay({ loopback, logger, onGossip, revoked });
-  const tls = peerTlsOf(options);
+  const tls = peerServerTls(options);
   // As in etcd, the files don't matter if no URL is encrypted.
   const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others, ...laterPeerUrls]
     .map(toEffectiveUrl)
     .some(isEncryptedUrl);
-  const dialer = isEncrypted ? peerDialerOf(options, { logger, revoked }) : undefined;
+  const dialer = isEncrypted ? createPeerDialer(options, { logger, revoked }) : undefined;
   for (const url of options.listenPeerUrls) await relay.accept(toEffectiveUrl(url), brokerPort, tls);
   for (const url of others) routes.add(url, await openTunnel(url));
   const cert = join(directory, "loopback.pem");

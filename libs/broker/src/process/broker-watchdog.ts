@@ -1,6 +1,6 @@
 import { connect } from "node:net";
 import { systemClock, type Clock, type Timer, everyBeat } from "@quorate/base";
-import { addressOf, processActivity, type ProcessActivity } from "@quorate/programs";
+import { parseHostAndPort, processActivity, type ProcessActivity } from "@quorate/programs";
 
 /** The result of a probe that connects to the broker and waits for its INFO. "unknown" means that this process could not connect, for example for lack of file descriptors. */
 export type BrokerProbeResult = "greeted" | "refused" | "unknown";
@@ -111,7 +111,7 @@ export class BrokerWatchdog implements Disposable {
 }
 
 function probeBroker(url: string, onResult: (result: BrokerProbeResult) => void): () => void {
-  const socket = connect(addressOf(url));
+  const socket = connect(parseHostAndPort(url));
   const end = (result: BrokerProbeResult): void => {
     socket.destroy();
     onResult(result);

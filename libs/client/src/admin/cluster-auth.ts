@@ -4,7 +4,7 @@ import { described, type Bytes } from "../values/bytes";
 import type { PrivacyCheck } from "../connection/broker-privacy";
 import { invalidArgument } from "../errors";
 import { KeySpace } from "../kv/key-space";
-import { explicitRangeOf, isUnbounded, rangeOf, type KeyRange } from "../values/key-range";
+import { toExplicitRange, isUnbounded, toKeyRange, type KeyRange } from "../values/key-range";
 import { withJson } from "../json";
 import type { CallOptions } from "../calls/pending-call";
 
@@ -184,14 +184,14 @@ export class ClusterAuth {
   ): Promise<void> {
     if (!ACCESS_KINDS.includes(access))
       throw invalidArgument(`The access must be one of ${ACCESS_KINDS.join(", ")}, not ${described(access)}`);
-    const perm = { permType: PERMISSION_TYPES[access], ...wireRange(this.#keys.range(explicitRangeOf(range, "grant"))) };
+    const perm = { permType: PERMISSION_TYPES[access], ...wireRange(this.#keys.range(toExplicitRange(range, "grant"))) };
     const request = { name: checkName("role", role), perm };
     return this.#change("rolegrantpermission", etcdserverpb.AuthRoleGrantPermissionRequest, request, options);
   }
 
   /** Takes back a permission. @param range The same as when it was granted. */
   async revokePermission(role: string, range: Bytes | KeyRange, options: CallOptions = {}): Promise<void> {
-    const request = { role: checkName("role", role), ...wireRange(this.#keys.range(rangeOf(range))) };
+    const request = { role: checkName("role", role), ...wireRange(this.#keys.range(toKeyRange(range))) };
     return this.#change(
       "rolerevokepermission",
       etcdserverpb.AuthRoleRevokePermissionRequest,

@@ -7,7 +7,7 @@ import {
   type Usage,
 } from "@quorate/inspection";
 import { decodeMessage, quorate } from "@quorate/protocol";
-import { bytesOf, type Bytes } from "../values/bytes";
+import { toBytes, type Bytes } from "../values/bytes";
 import type { SendOnce } from "./cluster-membership";
 import { withJson } from "../json";
 import { CALL_OPTIONS, type CallOptions } from "../calls/pending-call";
@@ -46,7 +46,7 @@ export class ClusterInspection {
   /** Returns the sizes of a prefix and of its parts. The user must be allowed to read all its keys. */
   async usage(prefix: Bytes = "", options: UsageOptions & CallOptions = {}): Promise<Usage> {
     const { from = "", ...callOptions } = USAGE_CALL.check(options);
-    const request = { prefix: bytesOf(prefix, "prefix"), from: bytesOf(from, "key") };
+    const request = { prefix: toBytes(prefix, "prefix"), from: toBytes(from, "key") };
     return this.#fetchReport("usage", UsageRequest.encode(request).finish(), callOptions);
   }
 

@@ -1,4 +1,4 @@
-import { copyOf, seededPrng, VirtualTime } from "@quorate/base";
+import { copyBytes, seededPrng, VirtualTime } from "@quorate/base";
 import { etcdserverpb, parseClusterName, type ApiService } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import { Subjects } from "@quorate/wire";
@@ -36,7 +36,7 @@ describe("ClusterMembership", () => {
     const asked: Uint8Array[] = [];
     const gateway = network.connect("gateway");
     gateway.subscribe(subjects.api(service, method), ({ payload, reply }) => {
-      asked.push(copyOf(payload));
+      asked.push(copyBytes(payload));
       if (response !== undefined) gateway.publish(reply!, response);
     });
     return asked;

@@ -1,8 +1,8 @@
-import { concatBytes, copyOf, EMPTY_BYTES, pushAll } from "@quorate/base";
+import { concatBytes, copyBytes, EMPTY_BYTES, pushAll } from "@quorate/base";
 import { decodeMessage, quorate, saturatingNumber } from "@quorate/protocol";
 import type { CallOptions } from "../calls/pending-call";
 import { invalidArgument } from "../errors";
-import { bytesOf, described, type Bytes } from "../values/bytes";
+import { toBytes, described, type Bytes } from "../values/bytes";
 import type { SendAuth } from "./cluster-auth";
 import { withJson } from "../json";
 import { KeySpace } from "../kv/key-space";
@@ -100,7 +100,7 @@ export class ClusterQuotas {
           quotas,
           page.quotas.flatMap((quota) => toQuota(quota, this.#keys) ?? []),
         );
-        return copyOf(page.next);
+        return copyBytes(page.next);
       });
     } while (from.length > 0);
     return quotas;
@@ -116,7 +116,7 @@ function toOwnerFields(
   const bytes =
     prefix === undefined || user !== undefined
       ? EMPTY_BYTES
-      : concatBytes([keys.prefix, bytesOf(prefix, "prefix")]);
+      : concatBytes([keys.prefix, toBytes(prefix, "prefix")]);
   if (bytes.length > 0) return { prefix: bytes };
   throw invalidArgument(
     "A quota belongs to { prefix } or to { user }: give one of them, and not an empty one",
@@ -147,7 +147,7 @@ function toQuota(
   { prefix, user, limits, use }: quorate.api.v1.Quota.$Properties,
   keys: KeySpace,
 ): Quota | undefined {
-  const ownPrefix = user ? undefined : keys.ownKey(copyOf(prefix ?? EMPTY_BYTES));
+  const ownPrefix = user ? undefined : keys.ownKey(copyBytes(prefix ?? EMPTY_BYTES));
   if (!user && ownPrefix === undefined) return undefined;
   const usageNames = user ? (["leases"] as const) : (["bytes", "keys", "historyBytes"] as const);
   const limitEntries = LIMIT_NAMES[user ? "user" : "prefix"].map(

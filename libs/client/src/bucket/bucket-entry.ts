@@ -20,7 +20,7 @@ export interface BucketEntry<T> {
   readonly lease: bigint;
 }
 
-export function entryOf<T>(keyValue: KeyValue, value: T): BucketEntry<T> {
+export function toBucketEntry<T>(keyValue: KeyValue, value: T): BucketEntry<T> {
   const { keyText: key, modRevision: revision, createRevision, version, lease } = keyValue;
   return withJson({ key, value, revision, createRevision, version, lease });
 }
@@ -53,7 +53,7 @@ export class InvalidValueError extends QuorateError {
 export type Encoder = (replaced?: string) => string | Promise<string>;
 
 /** Returns an encoder for `value`. The value is serialized now, because the caller may mutate it after the call. The schema later checks that JSON, which is what a reader will get. */
-export function encoderOf(schema: Schema, value: unknown, toError: (cause: unknown) => Error): Encoder {
+export function createEncoder(schema: Schema, value: unknown, toError: (cause: unknown) => Error): Encoder {
   const throwInvalid = (cause: unknown): never => {
     throw toError(cause);
   };
@@ -85,7 +85,7 @@ export class ValueCodec<S extends Schema> {
    * @throws {InvalidValueError} The returned function can throw it too.
    */
   encoder(key: string, value: unknown): Encoder {
-    return encoderOf(
+    return createEncoder(
       this.schema,
       value,
       (cause) => new InvalidValueError(this.prefix + String(key), 0, cause),

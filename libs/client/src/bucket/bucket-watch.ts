@@ -1,6 +1,6 @@
 import { handleEach, type Traced } from "../calls/traces";
 import type { Watch, WatchEvent } from "../watch/watch";
-import { entryOf, type BucketEntry, InvalidValueError, type ValueCodec } from "./bucket-entry";
+import { toBucketEntry, type BucketEntry, InvalidValueError, type ValueCodec } from "./bucket-entry";
 import type { OutputOf, Schema } from "./schema";
 import { withJson } from "../json";
 
@@ -90,6 +90,6 @@ export class BucketWatch<S extends Schema>
     resumeRevision,
   }: WatchEvent): Promise<BucketEvent<OutputOf<S>>> {
     if (type === "delete") return { type, key: keyValue.keyText, revision, resumeRevision };
-    return withJson({ type, isNew, resumeRevision, ...entryOf(keyValue, await this.codec.decode(keyValue)) });
+    return withJson({ type, isNew, resumeRevision, ...toBucketEntry(keyValue, await this.codec.decode(keyValue)) });
   }
 }

@@ -1,6 +1,6 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { callback, CallDeclaration, type OptionsOf } from "../calls/options";
-import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
+import { toBytes, copyIfBytes, type Bytes } from "../values/bytes";
 import { everyKey, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import { CALL_OPTIONS, type CallOptions } from "../calls/pending-call";
@@ -21,13 +21,13 @@ import {
   checkTxGetOptions,
   during,
   knownText,
-  transactionAt,
+  transactionInNamespace,
   type KeyHome,
   type Transaction,
   type TransactionPutOptions,
 } from "../transact/transaction-scope";
 import { WATCH_OPTIONS, type Watch, type WatchOptions } from "../watch/watch";
-import { entryOf, type BucketEntry, InvalidValueError, ValueCodec } from "./bucket-entry";
+import { toBucketEntry, type BucketEntry, InvalidValueError, ValueCodec } from "./bucket-entry";
 import { BucketWatch } from "./bucket-watch";
 import { registerKeyPrefixes } from "./key-owners";
 import { checkSchema, type InputOf, type OutputOf, type Schema } from "./schema";
@@ -109,9 +109,9 @@ export class Bucket<S extends Schema> {
   constructor(prefix: Bytes, schema: S, client: BucketClient, outer: KeyHome) {
     this.#parentNamespace = outer;
     this.#client = client;
-    this.#prefix = bytesOf(copyIfBytes(prefix), "prefix");
+    this.#prefix = toBytes(copyIfBytes(prefix), "prefix");
     checkSchema(schema);
-    const prefixText = textOf(this.#prefix);
+    const prefixText = decodeUtf8(this.#prefix);
     registerKeyPrefixes(outer, "bucket", prefixText, [prefixText]);
     this.#codec = new ValueCodec(prefixText, schema);
   }
@@ -201,10 +201,10 @@ export class Bucket<S extends Schema> {
    */
   in(transaction: Transaction): BucketTransaction<S> {
     const { root, keys } = this.#parentNamespace;
-    const tx = transactionAt(
+    const tx = transactionInNamespace(
       { root, keys: keys.within(this.#prefix) },
       transaction,
-      `the bucket ${textOf(this.#prefix)}`,
+      `the bucket ${decodeUtf8(this.#prefix)}`,
     );
     return {
       get: async (key, options?: unknown) => {
@@ -246,6 +246,6 @@ export class Bucket<S extends Schema> {
   }
 
   async #decodeEntry(keyValue: KeyValue): Promise<BucketEntry<OutputOf<S>>> {
-    return entryOf(keyValue, await this.#codec.decode(keyValue));
+    return toBucketEntry(keyValue, await this.#codec.decode(keyValue));
   }
 }

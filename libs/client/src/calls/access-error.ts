@@ -1,6 +1,6 @@
 import { QuorateError, type Outcome, type QuorateErrorCode } from "../errors";
 import { failureNamed, type Failure } from "../failure";
-import { quotaErrorOf } from "./quota-error";
+import { toQuotaError } from "./quota-error";
 
 /**
  * - `permission-denied`: the user may not do this
@@ -60,7 +60,7 @@ export function callError(
   const failure = failureNamed(name, message);
   const options = { failure, ...(cause !== undefined && { cause }) };
   if (outcome === "definite") {
-    const overQuota = code === "RESOURCE_EXHAUSTED" ? quotaErrorOf(report) : undefined;
+    const overQuota = code === "RESOURCE_EXHAUSTED" ? toQuotaError(report) : undefined;
     if (overQuota !== undefined) return overQuota;
     const access = accessReasonOf(failure);
     if (access !== undefined) return new AccessError(access, code, message, options);

@@ -8,7 +8,7 @@ import {
 } from "@quorate/protocol";
 import type { Headers, Transport } from "@quorate/transport";
 import { errorCodeOf } from "../errors";
-import { ANONYMOUS, headersOf, type RequestLogin } from "./login-session";
+import { ANONYMOUS, requestHeaders, type RequestLogin } from "./login-session";
 import type { AttemptResult, PendingCall } from "./pending-call";
 import type { WaitsFor } from "../policy/call-policy";
 import type { ClientSpan } from "./client-spans";
@@ -111,7 +111,7 @@ export class CallBatcher {
     const isWrite = batch.some(({ call }) => call.writes);
     const sequenceHeader = isWrite ? this.stamper.stamp(batch.some(({ orderedWrite: place }) => place?.hasEarlier)) : undefined;
     for (const { call } of batch) call.markSent(session, sequenceHeader);
-    const headers = headersOf(session, batch[0]!.headers, sharedTraceparent);
+    const headers = requestHeaders(session, batch[0]!.headers, sharedTraceparent);
     const message: AttemptRequest = { subject: this.subject, payload, timeoutMs, headers, isWrite, stamp: sequenceHeader };
     attempt(this.transport, message, (result) => this.#settleAll(batch, result));
   }

@@ -1,8 +1,8 @@
 import type { Clock, Scheduler } from "@quorate/base";
 import {
   batchOperation,
-  headerRevisionOf,
-  operationAt,
+  decodeHeaderRevision,
+  operationForSubject,
   type BatchCall,
   type PublicSubjects,
 } from "@quorate/protocol";
@@ -13,9 +13,9 @@ import { LOST_AFTER_MS, type StepOptions } from "../policy/retries";
 import { CallBatcher } from "./call-batcher";
 import type { ClientTransport } from "./client-transport";
 import { QuorateError } from "../errors";
-import { ANONYMOUS, headersOf, NEEDS_LEADER, type RequestLogin } from "./login-session";
+import { ANONYMOUS, requestHeaders, NEEDS_LEADER, type RequestLogin } from "./login-session";
 import { PendingCall, type CallOptions, type PendingCallOptions } from "./pending-call";
-import { headerOf } from "../values/results";
+import { decodeHeader } from "../values/results";
 import { isTemporary } from "./repeat";
 import type { ClientSpan, ClientSpans } from "./client-spans";
 import { quietly } from "./traces";
@@ -139,7 +139,7 @@ export class CallSender {
       const session = login?.session ?? ANONYMOUS;
       const sequenceHeader = call.writes ? this.#sequencer.stamp(false) : undefined;
       pending.markSent(session, sequenceHeader);
-      const headers = headersOf(session, this.#headersOf(call), trace?.traceparent);
+      const headers = requestHeaders(session, this.#headersOf(call), trace?.traceparent);
       const message: AttemptRequest = {
         subject,
         payload: request,
@@ -154,12 +154,12 @@ export class CallSender {
   }
 
   #headersOf(kind: CallKind): Headers | undefined {
-    return this.#dependencies.policy.waitsHereForLeader(kind) ? this.#requireLeaderHeaders : this.#options.named;
+    return this.#dependencies.policy.waitsForLeaderInClient(kind) ? this.#requireLeaderHeaders : this.#options.named;
   }
 
   #operationForSubject(subject: string): string {
     if (!this.#operationsBySubject.has(subject))
-      this.#operationsBySubject.set(subject, operationAt(subject.split(".").slice(-2).join(".")) ?? subject);
+      this.#operationsBySubject.set(subject, operationForSubject(subject.split(".").slice(-2).join(".")) ?? subject);
     return this.#operationsBySubject.get(subject)!;
   }
 
@@ -180,7 +180,7 @@ export class CallSender {
       if (call.isHeaderless !== true)
         span.set(
           "quorate.revision",
-          quietly(() => headerRevisionOf(payload)),
+          quietly(() => decodeHeaderRevision(payload)),
         );
       return call.decode(payload);
     };
@@ -210,7 +210,7 @@ export class CallSender {
     };
     const withHeader = (payload: Uint8Array): T => {
       const result = decode(payload);
-      onHeader?.(headerOf(payload));
+      onHeader?.(decodeHeader(payload));
       return result;
     };
     const { clock, login, policy, isClosed, beforeWrite } = this.#dependencies;

@@ -2,7 +2,7 @@ import { etcdserverpb, type PublicSubjects } from "@quorate/protocol";
 import type { Headers } from "@quorate/transport";
 import type { QuorateErrorCode } from "../errors";
 import type { HealthCheck } from "../policy/broker-choice";
-import { ANONYMOUS, headersOf, NEEDS_LEADER, type RequestLogin } from "./login-session";
+import { ANONYMOUS, requestHeaders, NEEDS_LEADER, type RequestLogin } from "./login-session";
 import { attempt } from "./transport-failure";
 
 export interface HealthCheckOptions {
@@ -20,14 +20,14 @@ const AUTH_FAILURE_CODES: readonly QuorateErrorCode[] = [
 ];
 
 /** Returns a check that renews a lease which doesn't exist. Only a leader with a quorum answers that, and no rate limit applies. */
-export function healthCheckOf(
+export function createHealthCheck(
   { subjects, named }: HealthCheckOptions,
   login: RequestLogin | undefined,
 ): HealthCheck {
   const subject = subjects.api("lease", "keepalive");
   return ({ checks, isPrivate }, { timeoutMs, waitsForLeader }, done) => {
     const session = (isPrivate() ? login?.session : undefined) ?? ANONYMOUS;
-    const headers = { ...headersOf(session, named), ...(!waitsForLeader && NEEDS_LEADER) };
+    const headers = { ...requestHeaders(session, named), ...(!waitsForLeader && NEEDS_LEADER) };
     attempt(checks, { subject, payload: EMPTY_KEEP_ALIVE_REQUEST, timeoutMs, headers }, (result) =>
       done(result.kind === "ok" || AUTH_FAILURE_CODES.includes(result.code)),
     );

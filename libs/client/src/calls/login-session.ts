@@ -8,12 +8,12 @@ export interface LoginSession {
   readonly headers: Headers;
 }
 
-export function sessionOf(token: string | undefined): LoginSession {
+export function createLoginSession(token: string | undefined): LoginSession {
   return { token, headers: token === undefined ? TAKES_PARTS : { ...TAKES_PARTS, Authorization: token } };
 }
 
 /** Returns the headers of a request: those of the session, the client's name, and the trace. */
-export function headersOf(
+export function requestHeaders(
   { headers }: LoginSession,
   nameHeader: Headers | undefined,
   traceparent?: string,
@@ -26,7 +26,7 @@ export function headersOf(
 export const NEEDS_LEADER: Headers = { hasleader: "true" };
 
 /** The session of a client without credentials. */
-export const ANONYMOUS = sessionOf(undefined);
+export const ANONYMOUS = createLoginSession(undefined);
 
 /** The login that all requests of a client share. */
 export interface RequestLogin {

@@ -215,7 +215,7 @@ export class PendingCall<T> {
     if (STORE_ERROR_CODES.has(code)) return "answered";
     const failureName = failureNamed(name, message);
     if (failureName === "too-many-requests") return "overloaded";
-    const waitsForLeader = failureName === "no-leader" && this.#dependencies.policy?.waitsHereForLeader(this.#options);
+    const waitsForLeader = failureName === "no-leader" && this.#dependencies.policy?.waitsForLeaderInClient(this.#options);
     return waitsForLeader === true ? "no-leader" : "other";
   }
 

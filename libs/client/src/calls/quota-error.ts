@@ -1,4 +1,4 @@
-import { quotaRefusalInText, quotaRefusalOf } from "@quorate/protocol";
+import { parseLegacyQuotaError, parseQuotaDetails } from "@quorate/protocol";
 import { QuorateError } from "../errors";
 
 /** The call exceeds a quota. Nothing was changed, and the library doesn't retry the call. */
@@ -32,7 +32,7 @@ export class QuotaError extends QuorateError {
  *
  * @param message The error's message. Default: the server's.
  */
-export function quotaErrorOf(
+export function toQuotaError(
   report: {
     readonly message: string;
     readonly name?: string | undefined;
@@ -41,7 +41,7 @@ export function quotaErrorOf(
   message = report.message,
 ): QuotaError | undefined {
   if (report.name !== undefined && report.name !== "quota-exceeded") return undefined;
-  const refusal = quotaRefusalOf(report.details) ?? quotaRefusalInText(report.message);
+  const refusal = parseQuotaDetails(report.details) ?? parseLegacyQuotaError(report.message);
   if (refusal === undefined) return undefined;
   const { prefix, user, name: resource, limit, use: used, retryMs } = refusal;
   const owner = user === "" ? { prefix, user: undefined } : { prefix: undefined, user };

@@ -3,7 +3,7 @@ import { FAILURES, quotaDetails } from "@quorate/protocol";
 import { failureOf } from "../failure";
 import { callError } from "./access-error";
 import { QuotaError } from "./quota-error";
-import { isBusy, isExhaustedForNow } from "./refusals";
+import { isBusy, isTemporarilyExhausted } from "./refusals";
 
 const refused = (message: string, name?: string, details?: string) =>
   callError("RESOURCE_EXHAUSTED", { message, name, details }, "definite");
@@ -15,8 +15,8 @@ describe("a refusal", () => {
     expect(refused("reworded", "compacted").failure).toBe("compacted");
     expect(isBusy(refused("reworded", "too-much-history"))).toBe(true);
     expect(refused("reworded", "invalid-auth-token")).toMatchObject({ reason: "invalid-token" });
-    expect(isExhaustedForNow(refused("reworded", "no-space"))).toBe(true);
-    expect(isExhaustedForNow(refused("etcdserver: too many requests", "answer-too-large"))).toBe(false);
+    expect(isTemporarilyExhausted(refused("reworded", "no-space"))).toBe(true);
+    expect(isTemporarilyExhausted(refused("etcdserver: too many requests", "answer-too-large"))).toBe(false);
   });
 
   it("has the same name from a gateway, from etcd's text and from failureOf", () => {

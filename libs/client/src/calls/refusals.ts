@@ -13,7 +13,7 @@ export function isExhausted(error: unknown): boolean {
 }
 
 /** Returns whether a call was rejected only temporarily: the store is full or overloaded, or a rate limit is reached. */
-export function isExhaustedForNow(error: unknown): boolean {
+export function isTemporarilyExhausted(error: unknown): boolean {
   return isBusy(error) || (isExhausted(error) && (error as QuorateError).failure === "no-space");
 }
 

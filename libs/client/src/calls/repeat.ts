@@ -8,7 +8,7 @@ export interface RepeatOptions {
   /** Ends the attempts. The promise rejects with CANCELLED. */
   readonly signal?: AbortSignal | undefined;
   /** Milliseconds after which no new attempt starts. Default: no limit. */
-  readonly forMs?: number | undefined;
+  readonly retryForMs?: number | undefined;
   /** Returns true if the call is retried after this failure. Default: {@link isTemporary}. */
   readonly after?: (error: unknown) => boolean;
 }
@@ -22,7 +22,7 @@ export interface RepeatOptions {
  */
 export async function repeat<T>(
   call: (attempts: number) => Promise<T>,
-  { clock, signal, forMs = Infinity, after = isTemporary }: RepeatOptions,
+  { clock, signal, retryForMs: forMs = Infinity, after = isTemporary }: RepeatOptions,
 ): Promise<T> {
   const deadline = clock.now() + forMs;
   const outage = forMs === Infinity ? new OutageWarning("A lock, an election or a queue", clock) : undefined;

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, messageOf, textOf } from "@quorate/base";
+import { EMPTY_BYTES, messageOf, decodeUtf8 } from "@quorate/base";
 import { WRITE_STAMP_HEADER } from "@quorate/protocol";
 import {
   type Headers,
@@ -25,7 +25,7 @@ export function attempt(
       headers: attemptHeaders(headers, timeoutMs, stamp),
       isWrite,
     };
-    transport.request(subject, payload, options, (result) => settle(attemptResultOf(result, subject)));
+    transport.request(subject, payload, options, (result) => settle(toAttemptResult(result, subject)));
   } catch (error) {
     settle(failed("INVALID_ARGUMENT", messageOf(error), false));
   }
@@ -79,11 +79,11 @@ const OPENING_BRACE = 0x7b;
 /** Returns the name of the JetStream stream that has answered in place of a service, if one has. */
 export function findInterceptingStream(result: RequestResult): string | undefined {
   if (result.kind !== "answer" || result.payload[0] !== OPENING_BRACE) return undefined;
-  return JETSTREAM_ACK.exec(textOf(result.payload.subarray(0, JETSTREAM_ACK_BYTES_MAX)))?.[1];
+  return JETSTREAM_ACK.exec(decodeUtf8(result.payload.subarray(0, JETSTREAM_ACK_BYTES_MAX)))?.[1];
 }
 
 /** Converts the result of a transport request, including errors in the headers of a response. */
-export function attemptResultOf(result: RequestResult, subject?: string): AttemptResult {
+export function toAttemptResult(result: RequestResult, subject?: string): AttemptResult {
   const converted = convertResult(result, subject);
   if (converted.kind === "ok" || !("brokerError" in result)) return converted;
   if (converted.message.includes(result.brokerError)) return converted;

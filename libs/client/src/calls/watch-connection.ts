@@ -25,7 +25,7 @@ import {
 } from "@quorate/transport";
 import {
   WatchSubscriber,
-  weightOf,
+  itemSize,
   type SourceId,
   type SeenRevision,
   type StreamId,
@@ -40,7 +40,7 @@ import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session
 import type { OutageWarning } from "./outage-warning";
 import { QuotaError } from "./quota-error";
 import { isTemporary } from "./repeat";
-import { findInterceptingStream, attemptResultOf, SUBSCRIPTION_REFUSED, type Requests } from "./transport-failure";
+import { findInterceptingStream, toAttemptResult, SUBSCRIPTION_REFUSED, type Requests } from "./transport-failure";
 
 export interface WatchConnectionOptions {
   /** The flow of the fan-out's fair queue that this stream belongs to: the client, and its connection. Set by a gateway. */
@@ -378,7 +378,7 @@ export class WatchConnection {
   /** Handles a rejection of the user: logs in again if that may help, and otherwise fails the stream. Returns whether there was such a rejection. */
   #handleRejection(result: RequestResult, session: LoginSession): boolean {
     const { login, refused } = this.dependencies;
-    const failure = attemptResultOf(result);
+    const failure = toAttemptResult(result);
     if (refused === undefined || failure.kind === "ok") return false;
     // A watch that has worked before keeps retrying until the operator has corrected the JetStream stream that intercepts its requests.
     if (this.#hasWorked && findInterceptingStream(result) !== undefined) return false;
@@ -515,7 +515,7 @@ export class WatchConnection {
 
   #receive(inbound: Inbound): void {
     if (this.#closed || this.#isReopening) return;
-    const message = WATCH_DELIVERIES.valueIn(inbound) ?? decodeDelivery(inbound);
+    const message = WATCH_DELIVERIES.unpack(inbound) ?? decodeDelivery(inbound);
     if (message === undefined) return; // it counts as lost, and the next delivery shows the gap
     if (message.kind === "unknown") {
       if (this.#subscriber.bind(message.source, message.stream)) this.#reopen();
@@ -536,7 +536,7 @@ export class WatchConnection {
     this.dependencies.login?.noteAccepted?.();
     const { items, delivery } = received;
     if (message.delivery.items.length > 0) {
-      const bytes = message.delivery.items.reduce((sum, item) => sum + weightOf(item), 0);
+      const bytes = message.delivery.items.reduce((sum, item) => sum + itemSize(item), 0);
       this.#unconsumed.push({ delivery, bytes });
       this.#unconsumedBytes += bytes;
     }
@@ -553,11 +553,11 @@ function decodeDelivery({ payload, isLasting }: Inbound): WatchDeliveryMessage |
 
 function describeOpenFailure(result: RequestResult): string {
   if (result.kind === "no-responders") return "no watch-fanout of this cluster answers on the broker";
-  const opened = attemptResultOf(result);
+  const opened = toAttemptResult(result);
   return opened.kind === "failed" ? opened.message : "the answer of the watch-fanout can't be read";
 }
 
 function parseSourceId(result: RequestResult): SourceId | undefined {
-  const opened = attemptResultOf(result);
+  const opened = toAttemptResult(result);
   return opened.kind === "ok" ? tryDecode(decodeWatchOpened, opened.payload) : undefined;
 }

@@ -1,5 +1,5 @@
 import { randomInt } from "node:crypto";
-import { epochIn, NO_EPOCH, writeStampText } from "@quorate/protocol";
+import { parseEpochDetails, NO_EPOCH, writeStampText } from "@quorate/protocol";
 
 /** The sequence number of one message of writes, and the header value that carries it. */
 export interface Stamp {
@@ -42,6 +42,6 @@ export class WriteStamper {
    * @param details The fields of the failure `stale-write`.
    */
   learnEpoch(details: string): void {
-    this.#epoch = epochIn(details);
+    this.#epoch = parseEpochDetails(details);
   }
 }

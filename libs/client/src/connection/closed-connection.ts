@@ -8,7 +8,7 @@ import type { NatsConnectionLike } from "./nats-connection";
  * @param shared The application's connection, or `undefined` if the client opened its own.
  * @param wasConnected False if it had lost its broker before.
  */
-export async function failureOfClosed(
+export async function closedConnectionError(
   shared: NatsConnectionLike | undefined,
   wasConnected: boolean,
 ): Promise<QuorateError | undefined> {

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { EMPTY_BYTES, textOf, type Clock } from "@quorate/base";
+import { EMPTY_BYTES, decodeUtf8, type Clock } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
 
 export interface ListenOptions {
@@ -29,7 +29,7 @@ export async function discoverClusterNames(
   const clusters = new Set<string>();
   const done = Promise.withResolvers<void>();
   const subscription = transport.subscribe(inbox, ({ payload }) => {
-    for (const name of parseClusterNames(textOf(payload))) clusters.add(name);
+    for (const name of parseClusterNames(decodeUtf8(payload))) clusters.add(name);
     if (expected !== undefined && clusters.has(expected)) done.resolve();
   });
   for (const service of services) transport.publish(infoSubject(service), EMPTY_BYTES, { reply: inbox });

@@ -33,7 +33,7 @@ export interface Connected {
   /** Chooses the broker, and moves to another if needed. `undefined` if the connection is the application's. */
   readonly choice?: LeaderSearch;
   /** Returns the inbox prefix that this client would use in the given cluster, or while the cluster is unknown. */
-  readonly inboxPrefixIn: (cluster: string | undefined) => string;
+  readonly inboxPrefixForCluster: (cluster: string | undefined) => string;
   /** Returns the name of the NATS cluster, if it is also a valid name for a Quorate cluster. */
   readonly brokerCluster: () => string | undefined;
 }
@@ -108,7 +108,7 @@ async function connectToBroker(
         ...access,
         first,
         inboxPrefix,
-        inboxPrefixAt: guessesInbox && first === undefined ? guessInboxPrefix : undefined,
+        inboxPrefixFromInfo: guessesInbox && first === undefined ? guessInboxPrefix : undefined,
         name: options.name ?? "quorate-client",
         onAddresses: (announced) => {
           addresses = announced;
@@ -168,7 +168,7 @@ async function connectToBroker(
     transport: choice.transport,
     choice,
     inboxPrefix,
-    inboxPrefixIn,
+    inboxPrefixForCluster: inboxPrefixIn,
     denials,
     secrecy: () => choice.current.secrecy(),
     brokerCluster: () => natsClusterName(choice.current.serverInfo()),
@@ -209,7 +209,7 @@ function shareConnection(
   return {
     transport,
     inboxPrefix,
-    inboxPrefixIn,
+    inboxPrefixForCluster: inboxPrefixIn,
     denials,
     secrecy: () => privacyError(connection.info, hasOwnInbox),
     brokerCluster: () => natsClusterName(connection.info),

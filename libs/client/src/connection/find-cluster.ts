@@ -44,7 +44,7 @@ export async function connectToCluster(
     const search = new ClusterSearch(connected, clock);
     clusterName = await (cluster === undefined ? search.only() : search.confirmed(cluster, options));
     if (
-      connected.inboxPrefixIn(clusterName) === connected.inboxPrefix &&
+      connected.inboxPrefixForCluster(clusterName) === connected.inboxPrefix &&
       (cluster !== undefined || !search.isInboxDenied)
     ) {
       connected.denials.collected = undefined;
@@ -133,7 +133,7 @@ class ClusterSearch {
 
   /** Discovers clusters when no name is configured. A logged-in client may have guessed its inbox wrongly from the server info, at a broker that only looks like a member's. So the default inbox is tried too. */
   async #discoverWithoutName(): Promise<string[]> {
-    const defaultInbox = this.connected.inboxPrefixIn(undefined);
+    const defaultInbox = this.connected.inboxPrefixForCluster(undefined);
     if (defaultInbox !== this.connected.inboxPrefix) {
       const viaGuessedInbox = await this.#discover(DISCOVERY_ROUNDS.named);
       if (viaGuessedInbox.length > 0) return viaGuessedInbox;
@@ -144,7 +144,7 @@ class ClusterSearch {
   }
 
   async #discover(rounds: number, expected?: string, otherInbox?: string): Promise<string[]> {
-    const { transport, brokerCluster, inboxPrefixIn } = this.connected;
+    const { transport, brokerCluster, inboxPrefixForCluster: inboxPrefixIn } = this.connected;
     const mayRespond = await Promise.all(SERVICES.map((service) => this.#mayHaveSubscriber(infoSubject(service))));
     const services = SERVICES.filter((_, index) => mayRespond[index]);
     this.#hasGateway = services.includes(SERVICE_NAME.gateway);

@@ -42,7 +42,7 @@ const DEFAULT_LIMIT = 10_000;
 const CONCURRENT_LOOKUPS_MAX = 1000;
 
 /** Implements `QuorateClient.deletedKeys`. */
-export async function deletedKeysOf(
+export async function readDeletedKeys(
   keyRange: KeyRange,
   { limit = DEFAULT_LIMIT, keysOnly = false, after = 0, ...options }: DeletedKeysOptions,
   { read, range }: HistorySource,

@@ -49,7 +49,7 @@ export interface HistorySource extends Pick<PastEventsDependencies, "range"> {
 const DEFAULT_LIMIT = 1000;
 
 /** Implements `QuorateClient.history`. */
-export async function historyOf(
+export async function readKeyHistory(
   key: Bytes,
   { limit = DEFAULT_LIMIT, ...options }: HistoryOptions,
   { read, range }: HistorySource,

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { binaryString, bytesOfBinaryString } from "@quorate/base";
+import { binaryString, binaryStringToBytes } from "@quorate/base";
 import type { KeyValue } from "../values/key-value";
 import { InformerEntry, InvalidEntry, type AnyEntry } from "./informer-entry";
 import type { Change } from "./informer-event";
@@ -56,7 +56,7 @@ export class InformerCache<T> {
     const changes: Change<T>[] = [];
     for (const [id, before] of this.#entries) {
       if (listed.has(id)) continue;
-      changes.push({ key: bytesOfBinaryString(id), before, after: undefined, revision });
+      changes.push({ key: binaryStringToBytes(id), before, after: undefined, revision });
     }
     for (const [id, after] of listed) {
       const before = this.#entries.get(id);

@@ -1,4 +1,4 @@
-import { jsonOf } from "../json";
+import { toJsonValue } from "../json";
 import { KEY_TEXT, showTexts, type KeyValue } from "../values/key-value";
 
 /** The fields of a key-value except its value. */
@@ -22,7 +22,7 @@ class EntryHead {
 
   /** For `JSON.stringify`. */
   toJSON(): unknown {
-    return jsonOf({ ...(this as object), keyText: undefined });
+    return toJsonValue({ ...(this as object), keyText: undefined });
   }
 }
 

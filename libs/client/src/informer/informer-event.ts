@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import type { Traced } from "../calls/traces";
 import type { AnyEntry, InformerEntry, InvalidEntry } from "./informer-entry";
 import { withJson } from "../json";
@@ -38,12 +38,12 @@ export interface Change<T> extends Traced {
 }
 
 /** Returns the events of a change: none without a difference, and two if the key was deleted and created again. */
-export function eventsOf<T>(change: Change<T>): InformerEvent<T>[] {
+export function toInformerEvents<T>(change: Change<T>): InformerEvent<T>[] {
   return diffToEvents(change).map(withJson);
 }
 
 function diffToEvents<T>({ key, before, after, revision, traceparent }: Change<T>): InformerEvent<T>[] {
-  const head = { key, keyText: textOf(key), ...(traceparent !== undefined && { traceparent }) };
+  const head = { key, keyText: decodeUtf8(key), ...(traceparent !== undefined && { traceparent }) };
   const old = before?.isValid === true ? before : undefined;
   if (after === undefined) {
     return before === undefined ? [] : [{ ...head, revision, type: "deleted", old }];

@@ -1,6 +1,6 @@
 import { binaryString, Deque } from "@quorate/base";
 import { handleEach } from "../calls/traces";
-import { eventsOf, type Change, type InformerEvent } from "./informer-event";
+import { toInformerEvents, type Change, type InformerEvent } from "./informer-event";
 import { EventReader } from "../calls/event-reader";
 
 export interface InformerEventsOptions {
@@ -83,7 +83,7 @@ export class InformerEvents<T>
     while (this.#events.size === 0) {
       const change = this.#changes.shift() ?? this.#shiftCoalesced();
       if (change === undefined) return undefined;
-      for (const event of eventsOf(change)) this.#events.push(event);
+      for (const event of toInformerEvents(change)) this.#events.push(event);
     }
     return this.#events.shift();
   }

@@ -4,8 +4,8 @@ import type { RevisionTraces } from "@quorate/protocol";
 import type { WatcherNumber, WatchItem } from "@quorate/watch";
 import type { WatchStream } from "../calls/client-transport";
 import { QuorateError } from "../errors";
-import { bytesOf, type Bytes } from "../values/bytes";
-import { everyKey, rangeOf, type KeyRange } from "../values/key-range";
+import { toBytes, type Bytes } from "../values/bytes";
+import { everyKey, toKeyRange, type KeyRange } from "../values/key-range";
 import { rangePages, type RangeCall } from "../kv/range-pages";
 import { requireWholeNumber } from "../values/whole-number";
 import { withDeadline } from "../calls/abort";
@@ -124,7 +124,7 @@ export class Informer<T> implements AsyncDisposable {
     try {
       dependencies.mustBeOpen();
       INFORMER_CALL.check(options);
-      this.#watched = rangeOf(watched);
+      this.#watched = toKeyRange(watched);
       this.#connection = this.#connect();
     } catch (error) {
       // Like every other failure, this one is thrown where the caller awaits the informer.
@@ -161,7 +161,7 @@ export class Informer<T> implements AsyncDisposable {
 
   /** Like {@link get}, but also returns invalid keys. */
   look(key: Bytes): InformerEntry<T> | InvalidEntry | undefined {
-    return this.#checkedCache.get(bytesOf(key, "key"));
+    return this.#checkedCache.get(toBytes(key, "key"));
   }
 
   /** Yields the valid keys in any order. Changes during the iteration may be visible or not. */

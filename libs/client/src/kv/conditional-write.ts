@@ -1,6 +1,6 @@
 /** Conditional writes of one key or range, which depend on a revision, a guard or the key's lease. Each is sent as a transaction. */
-import { textOf } from "@quorate/base";
-import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
+import { decodeUtf8 } from "@quorate/base";
+import { toBytes, copyIfBytes, type Bytes } from "../values/bytes";
 import { KeyConflictError } from "../errors";
 import type { CallOptions } from "../calls/pending-call";
 import { ORDERED_WRITE, type OrderOptions } from "../calls/write-order";
@@ -90,7 +90,7 @@ async function tryConditionalWrite(
   client: Client,
 ): Promise<OperationResult | undefined> {
   const { revision, guard, write, verb, hasLease } = request;
-  const key = bytesOf(copyIfBytes(request.key), "key");
+  const key = toBytes(copyIfBytes(request.key), "key");
   const keyConditions = [
     ...(revision === undefined ? [] : [compare.modRevision(key, "=", revision)]),
     ...(hasLease === undefined ? [] : [compare.lease(key, hasLease ? "!=" : "=", 0n)]),
@@ -111,7 +111,7 @@ async function tryConditionalWrite(
   }
   // Report a failed guard in preference to a conflict: a client that has lost its lock must stop, not read again and retry.
   if (guard !== undefined) await checkGuard(guard, options, client);
-  const name = JSON.stringify(textOf(key).slice(0, KEY_CHARACTERS_MAX));
+  const name = JSON.stringify(decodeUtf8(key).slice(0, KEY_CHARACTERS_MAX));
   if (verb === "create")
     throw new KeyConflictError("ALREADY_EXISTS", `Cannot create ${name}: the key exists`, key, actualRevision);
   const state = actualRevision === 0 ? "the key doesn't exist" : `its last change has revision ${actualRevision}`;

@@ -1,5 +1,5 @@
 /** The option `guard`, which makes a write conditional on holding a lock, a leadership or a job. */
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import type { CallOptions } from "../calls/pending-call";
 import { QuorateError } from "../errors";
 import type { TransactionResult } from "../values/results";
@@ -26,7 +26,7 @@ export type GuardOptions = OptionsOf<typeof GUARD_OPTIONS>;
 export class GuardError extends QuorateError {
   /** @internal */
   constructor({ message }: Condition) {
-    const key = JSON.stringify(textOf(message.key!));
+    const key = JSON.stringify(decodeUtf8(message.key!));
     super("FAILED_PRECONDITION", `The guard on ${key} doesn't hold, so nothing was written`, "definite");
   }
 }
@@ -35,7 +35,7 @@ export class GuardError extends QuorateError {
 const GUARD_NAMESPACES = new WeakMap<Condition, KeySpace>();
 
 /** Records the namespace to which the key of a guard belongs, and returns the guard. */
-export function guardIn(keys: KeySpace | undefined, guard: Condition): Condition {
+export function bindGuardToNamespace(keys: KeySpace | undefined, guard: Condition): Condition {
   if (keys !== undefined) GUARD_NAMESPACES.set(guard, keys);
   return guard;
 }

@@ -1,7 +1,7 @@
 import { compareBytes, concatBytes } from "@quorate/base";
 import type { etcdserverpb, mvccpb } from "@quorate/protocol";
 import { invalidArgument } from "../errors";
-import { bytesOf, type Bytes } from "../values/bytes";
+import { toBytes, type Bytes } from "../values/bytes";
 import { isUnbounded, prefix as keysAfter, type KeyRange } from "../values/key-range";
 import type { LeaseTimeToLive } from "../values/results";
 import type { TransactionPlan } from "./transaction";
@@ -53,7 +53,7 @@ export class KeySpace {
         `The prefix ${quoted} would also hold the keys of ${neighbour}. End it with a separator, as in ${suggestion}. For keys that are stored without one, give Buffer.from(${quoted})`,
       );
     }
-    const added = bytesOf(part, "prefix");
+    const added = toBytes(part, "prefix");
     if (added.length > 0) return new KeySpace(concatBytes([this.prefix, added]));
     throw invalidArgument("Cannot make a namespace of an empty prefix: it would hold every key");
   }

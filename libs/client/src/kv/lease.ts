@@ -2,7 +2,7 @@ import type { Clock, Timer } from "@quorate/base";
 import { QuorateError } from "../errors";
 import type { CallOptions } from "../calls/pending-call";
 import type { LeaseRenewal } from "../values/results";
-import { JsonError, jsonOf } from "../json";
+import { JsonError, toJsonValue } from "../json";
 
 /** The calls that a {@link Lease} makes. */
 export interface LeaseCalls {
@@ -62,7 +62,7 @@ export class Lease implements AsyncDisposable {
 
   /** For `JSON.stringify`. */
   toJSON(): unknown {
-    return jsonOf({ id: this.id, ttlSeconds: this.ttlSeconds });
+    return toJsonValue({ id: this.id, ttlSeconds: this.ttlSeconds });
   }
 
   /** Aborted with a {@link LeaseLostError} when the lease is lost. Disposing of it doesn't abort the signal. */

@@ -2,7 +2,7 @@ import { successorOf } from "@quorate/base";
 import type { Bytes } from "../values/bytes";
 import { QuotaError } from "../calls/quota-error";
 import { QuorateError } from "../errors";
-import { prefix, rangeOf, notOneKey, type KeyRange } from "../values/key-range";
+import { prefix, toKeyRange, notOneKey, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { CallOptions } from "../calls/pending-call";
 import { READ_ADVICE, type RangeOptions } from "./requests";
@@ -43,7 +43,7 @@ export async function* rangePages(
   { pageKeys, revision = 0, ...options }: ListOptions & CallOptions,
   call: RangeCall,
 ): AsyncGenerator<RangeResult, undefined> {
-  let remainingRange = rangeOf(range);
+  let remainingRange = toKeyRange(range);
   let limit = pageKeys ?? FIRST_PAGE_KEYS;
   for (let readRevision = revision; ;) {
     let page: RangeResult;

@@ -1,7 +1,7 @@
 import { etcdserverpb, wireId, type OfferRequest } from "@quorate/protocol";
-import { bytesOf, type Bytes } from "../values/bytes";
+import { toBytes, type Bytes } from "../values/bytes";
 import { TTL_OPTIONS, type TimeToLiveOptions } from "./expiring-leases";
-import { explicitRangeOf, rangeOf, type KeyRange } from "../values/key-range";
+import { toExplicitRange, toKeyRange, type KeyRange } from "../values/key-range";
 import {
   adviceFor,
   BOOLEAN,
@@ -109,7 +109,7 @@ const SORT_TARGETS = {
 
 export function rangeRequest(range: Bytes | KeyRange, options: RangeOptions): RangeRequest {
   return {
-    ...keysOf(range),
+    ...toKeyFields(range),
     limit: options.limit === Infinity ? 0 : (options.limit ?? 0),
     revision: options.revision ?? 0,
     sortOrder: sortOrderOf(options),
@@ -126,8 +126,8 @@ export function rangeRequest(range: Bytes | KeyRange, options: RangeOptions): Ra
 
 export function putRequest(key: Bytes, value: Bytes, options: PutOptions): PutRequest {
   return {
-    key: bytesOf(key, "key"),
-    value: bytesOf(value),
+    key: toBytes(key, "key"),
+    value: toBytes(value),
     lease: wireId(options.lease ?? 0n),
     prevKv: options.previous ?? false,
     ignoreValue: options.ignoreValue ?? false,
@@ -136,12 +136,12 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions): PutRe
 }
 
 export function deleteRangeRequest(range: Bytes | KeyRange, options: DeleteOptions): DeleteRangeRequest {
-  return { ...keysOf(explicitRangeOf(range, "delete")), prevKv: options.previous ?? false };
+  return { ...toKeyFields(toExplicitRange(range, "delete")), prevKv: options.previous ?? false };
 }
 
 /** Converts a range to the key fields of a request. To etcd a present but empty `range_end` means "no upper bound", so a single key must omit the field. */
-export function keysOf(range: Bytes | KeyRange): { key: Uint8Array; rangeEnd?: Uint8Array } {
-  const { start, end } = rangeOf(range);
+export function toKeyFields(range: Bytes | KeyRange): { key: Uint8Array; rangeEnd?: Uint8Array } {
+  const { start, end } = toKeyRange(range);
   return end === undefined ? { key: start } : { key: start, rangeEnd: end };
 }
 

@@ -1,5 +1,5 @@
 import { etcdserverpb, wireId } from "@quorate/protocol";
-import { bytesOf, described, copyIfBytes, type Bytes } from "../values/bytes";
+import { toBytes, described, copyIfBytes, type Bytes } from "../values/bytes";
 import { invalidArgument } from "../errors";
 import { exactly, type KeyRange } from "../values/key-range";
 import {
@@ -9,7 +9,7 @@ import {
   READ_ADVICE,
   WRITE_ADVICE,
   deleteRangeRequest,
-  keysOf,
+  toKeyFields,
   putRequest,
   rangeRequest,
   type DeleteOptions,
@@ -78,7 +78,7 @@ export const compare = {
       modRevision: requireWholeNumber("revision", revision),
     }),
   value: (keys: Bytes | KeyRange, operator: CompareOperator, value: Bytes): Condition =>
-    condition(keys, operator, { target: CompareTarget.VALUE, value: bytesOf(copyIfBytes(value)) }),
+    condition(keys, operator, { target: CompareTarget.VALUE, value: toBytes(copyIfBytes(value)) }),
   lease: (keys: Bytes | KeyRange, operator: CompareOperator, lease: bigint): Condition =>
     condition(keys, operator, { target: CompareTarget.LEASE, lease: wireId(givenId(lease)) }),
   exists: (key: Bytes): Condition => compare.createRevision(asKey(key), ">", 0),
@@ -212,7 +212,7 @@ function condition(
 ): Condition {
   if (!Object.hasOwn(OPERATORS, operator))
     throw invalidArgument(`Cannot compare with ${JSON.stringify(operator)}: use "=", "!=", "<" or ">"`);
-  return { message: { ...keysOf(keys), result: OPERATORS[operator], ...target } };
+  return { message: { ...toKeyFields(keys), result: OPERATORS[operator], ...target } };
 }
 
 /** Returns whether the transaction may change something. If not, it is safe to repeat. */

@@ -1,4 +1,4 @@
-import { copyOf, seededPrng, VirtualTime } from "@quorate/base";
+import { copyBytes, seededPrng, VirtualTime } from "@quorate/base";
 import {
   decodeBatchRequest,
   encodeBatchResponse,
@@ -39,10 +39,10 @@ class GuardedCluster {
   #token: string | undefined;
 
   constructor() {
-    this.fanout.refusalOf = (token) => this.#refusalOf(token);
+    this.fanout.authErrorFor = (token) => this.#refusalOf(token);
     this.gateway.subscribe(subjects.api("auth", "authenticate"), (message) => this.#authenticate(message));
     this.gateway.subscribe(subjects.api("kv", "batch"), ({ payload, reply, headers }) => {
-      const responses = decodeBatchRequest(copyOf(payload)).map(() =>
+      const responses = decodeBatchRequest(copyBytes(payload)).map(() =>
         this.#respondTo(headers?.["Authorization"]),
       );
       this.gateway.publish(reply!, encodeBatchResponse(responses));
@@ -81,7 +81,7 @@ class GuardedCluster {
   }
 
   #authenticate({ payload, reply }: InboundMessage): void {
-    const { name, password } = etcdserverpb.AuthenticateRequest.decode(copyOf(payload));
+    const { name, password } = etcdserverpb.AuthenticateRequest.decode(copyBytes(payload));
     this.logins += 1;
     if (!this.isEnabled) return this.#refuse(reply!, NOT_ENABLED);
     if (name !== "ann" || password !== this.password) return this.#refuse(reply!, WRONG);

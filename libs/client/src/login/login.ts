@@ -8,8 +8,8 @@ import { PendingCall } from "../calls/pending-call";
 import { attempt } from "../calls/transport-failure";
 import {
   ANONYMOUS,
-  headersOf,
-  sessionOf,
+  requestHeaders,
+  createLoginSession,
   type LoginSession,
   type RequestLogin,
 } from "../calls/login-session";
@@ -144,7 +144,7 @@ export class Login implements RequestLogin {
     const credentials = await this.#credentials();
     const privacyError = this.secrecy?.();
     if (privacyError !== undefined) throw privacyError;
-    this.#session = sessionOf(hasToken(credentials) ? credentials.token : await this.#authenticate(credentials));
+    this.#session = createLoginSession(hasToken(credentials) ? credentials.token : await this.#authenticate(credentials));
     this.#isReady = true;
   }
 
@@ -171,8 +171,8 @@ export class Login implements RequestLogin {
     const { AuthenticateRequest, AuthenticateResponse } = etcdserverpb;
     const { subject, timeoutMs, named, traceparent } = this.options;
     const payload = AuthenticateRequest.encode({ name, password }).finish();
-    const headers = headersOf(
-      healthIsEnough === true ? sessionOf(HEALTH_IS_ENOUGH) : ANONYMOUS,
+    const headers = requestHeaders(
+      healthIsEnough === true ? createLoginSession(HEALTH_IS_ENOUGH) : ANONYMOUS,
       named,
       traceparent?.(),
     );

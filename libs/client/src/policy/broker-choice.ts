@@ -52,7 +52,7 @@ interface Candidate<Connection> {
 /** The state of a search for a better broker. It lasts from the first suspicion until the client is served again, or no call waits any more. */
 interface Search<Connection> {
   /** When a call last needed the search. */
-  wantedAt: number;
+  lastNeededAt: number;
   /** When the present broker has answered a ping. Before that, a health check may only be stuck behind large messages. */
   pongAt?: number;
   isPinging: boolean;
@@ -113,7 +113,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   /** Called for each call that needs a leader. */
   expectLeader(): void {
     const now = this.clock.now();
-    if (this.#search !== undefined) this.#search.wantedAt = now;
+    if (this.#search !== undefined) this.#search.lastNeededAt = now;
     this.#waitingSince ??= now;
     if (this.#suspicionTimer === undefined && this.#search === undefined) this.#scheduleSuspicion(SUSPECT_AFTER_MS);
   }
@@ -151,9 +151,9 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   #beginSearch(): Search<Connection> | undefined {
     if (this.transport.status === "closed") return undefined;
     const wantedAt = this.clock.now();
-    if (this.#search !== undefined) return Object.assign(this.#search, { wantedAt });
+    if (this.#search !== undefined) return Object.assign(this.#search, { lastNeededAt: wantedAt });
     const search: Search<Connection> = (this.#search = {
-      wantedAt,
+      lastNeededAt: wantedAt,
       isPinging: false,
       isUnresponsive: false,
       candidates: new Map(),
@@ -182,7 +182,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
 
   #tick(search: Search<Connection>): void {
     const now = this.clock.now();
-    if (now - search.wantedAt >= SEARCH_IDLE_MS) return this.#endSearch();
+    if (now - search.lastNeededAt >= SEARCH_IDLE_MS) return this.#endSearch();
     this.#setSearchTimer(search, TICK_MS, () => this.#tick(search));
     this.#checkOnce(search, this.#current, () => this.served());
     if (search.pongAt === undefined || search.isUnresponsive) this.#ping(search);

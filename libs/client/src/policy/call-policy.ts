@@ -76,7 +76,7 @@ export class CallPolicy {
   }
 
   /** Whether a gateway without a leader should refuse the call at once. It then waits in the client, and can still go to another broker. */
-  waitsHereForLeader({ waitsFor }: CallKind): boolean {
+  waitsForLeaderInClient({ waitsFor }: CallKind): boolean {
     return waitsFor === "log" && this.choice !== undefined;
   }
 

@@ -4,13 +4,13 @@ import type { TransactionPlan } from "../kv/transaction";
 import { commit } from "../recipes/repeating-store";
 import type { OperationResult, TransactionResult } from "../values/results";
 import { endTake } from "./end-take";
-import { readyBefore, traceIn } from "./job-trace";
+import { readyBefore, asTraceparent } from "./job-trace";
 import type { QueueContext } from "./queue-context";
-import { countOf, foundIn, rangeOperation } from "./queue-keys";
+import { rangeCount, toReadResult, rangeOperation } from "./queue-keys";
 
 /** Returns how many jobs are neither ready nor taken, given the counts of `jobs`, `ready` and `taken`. */
 export function abandonedCount([jobs, ready, taken]: readonly OperationResult[]): number {
-  return countOf(jobs) - countOf(ready) - countOf(taken);
+  return rangeCount(jobs) - rangeCount(ready) - rangeCount(taken);
 }
 
 /**
@@ -28,12 +28,12 @@ export async function returnAbandoned(
 
   async function read(reads: readonly Read[]): Promise<Found[]> {
     const then = reads.map((range) => rangeOperation(range));
-    return (await run({ conditions: [], then, otherwise: [] })).results.map(foundIn);
+    return (await run({ conditions: [], then, otherwise: [] })).results.map(toReadResult);
   }
 
   async function requeueJob(job: StoredKey): Promise<void> {
     const take = { id: keys.idOf("jobs", job)!, revision: job.modRevision };
-    const traceparent = traceIn((await readyBefore(take, keys, run))?.text);
+    const traceparent = asTraceparent((await readyBefore(take, keys, run))?.text);
     await endTake({ kind: "crashed" }, { ...take, traceparent }, { commit: run }, context);
   }
 

@@ -136,7 +136,7 @@ export class JobAdder {
     }
   }
 
-  async addIn(
+  async addInTransaction(
     tx: Transaction,
     { size, bytes }: EncodedPayload,
     options: JobOptions,
@@ -177,7 +177,7 @@ export class JobAdder {
       // Another call in this transaction may add or cancel the id while this one reads.
       for (let isCurrent = false; !isCurrent;) {
         const written = writtenValue(tx, name);
-        const holder = await this.stored.holderOf(tx, id, reuseId === true ? FINISHED_BY.get(tx) : undefined);
+        const holder = await this.stored.findIdHolder(tx, id, reuseId === true ? FINISHED_BY.get(tx) : undefined);
         after =
           reuseId === true && holder !== undefined ? await this.stored.ifRunning(tx, holder) : undefined;
         if (holder !== undefined && after === undefined) return false;

@@ -4,7 +4,7 @@ import type { WaitOptions } from "../calls/wait-options";
 import { absoluteGuard, checkGuard, type GuardOptions } from "../kv/guard";
 import { commit } from "../recipes/repeating-store";
 import type { QueueContext } from "./queue-context";
-import { foundIn, rangeOperation } from "./queue-keys";
+import { toReadResult, rangeOperation } from "./queue-keys";
 
 /** Adapts the client to a `QueueStore`, for one call of a queue. Its transactions take effect once, even if a response is lost. */
 export function clientStore(
@@ -16,7 +16,7 @@ export function clientStore(
     async read(reads, atRevision) {
       const then = reads.map((read) => rangeOperation(read, atRevision));
       const { results, revision } = await commit(client, { conditions: [], then, otherwise: [] }, options);
-      return { found: results.map(foundIn), revision };
+      return { found: results.map(toReadResult), revision };
     },
     transact: (run) => client.transact(run, { ...options, ...(guard && { guard }) }),
     isTooLarge: (error) => isRefusal(error, "too-large"),

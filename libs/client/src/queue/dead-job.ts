@@ -1,4 +1,4 @@
-import { causeOf, shownIdOf } from "@quorate/queue";
+import { parseCause, toPublicId } from "@quorate/queue";
 import type { KeyValue } from "../values/key-value";
 import { StoredJob } from "./job";
 
@@ -16,9 +16,9 @@ export class DeadJob extends StoredJob {
 
   /** @internal */
   constructor(id: string, stored: KeyValue, cause: KeyValue | undefined) {
-    super(shownIdOf(id), stored);
+    super(toPublicId(id), stored);
     this.#uniqueId = id;
-    const parsedCause = causeOf(stored, cause);
+    const parsedCause = parseCause(stored, cause);
     if (parsedCause === undefined) return;
     const { reason, stack, time, attempts } = parsedCause;
     Object.assign(this, { reason, time: new Date(time), attempts }, stack !== undefined && { stack });

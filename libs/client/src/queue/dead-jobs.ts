@@ -53,7 +53,7 @@ export async function changeAllDead(
 ): Promise<void> {
   const isStopped = (): boolean => signal?.aborted === true;
   const retryWhileBusy = <T>(step: () => Promise<T>): Promise<T> =>
-    repeat(step, { clock, forMs: RETRY_WHILE_BUSY_MS, after: (error) => isBusy(error) && !isStopped() });
+    repeat(step, { clock, retryForMs: RETRY_WHILE_BUSY_MS, after: (error) => isBusy(error) && !isStopped() });
   const changeBatch = async (jobs: readonly DeadKeys[]): Promise<void> => {
     try {
       await retryWhileBusy(() => stored.changeDead(change, jobs, timeoutMs));

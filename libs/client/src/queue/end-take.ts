@@ -2,7 +2,7 @@ import { isCopied, JOB_PARTS, type JobKeys } from "@quorate/queue";
 import { isExhausted, isRefusal } from "../calls/refusals";
 import { compare, operation, type TransactionPlan } from "../kv/transaction";
 import type { TransactionResult } from "../values/results";
-import { writesFor, type Ending, type Take } from "./ending";
+import { planTakeOutcome, type Ending, type Take } from "./ending";
 import type { QueueContext } from "./queue-context";
 import { keysRead } from "./queue-keys";
 
@@ -33,7 +33,7 @@ export async function endTake(
     const jobKeys = Object.fromEntries(
       JOB_PARTS.map((part, index) => [part, keysRead(results[index])[0]]),
     ) as JobKeys;
-    const writes = writesFor(outcome, take, jobKeys, { keys, attemptsMax, now: wallClock(), isFrugal: isQuotaFull });
+    const writes = planTakeOutcome(outcome, take, jobKeys, { keys, attemptsMax, now: wallClock(), isFrugal: isQuotaFull });
     // If the job stays alive, a copy of its payload in `dead` is left over from an interrupted or superseded attempt to move it there.
     const hasStaleCopy = isCopied(jobKeys) && writes?.diesAfter === undefined;
     const then = [

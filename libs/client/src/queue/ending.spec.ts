@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { collectWarnings } from "../../testing/warnings";
 import { KeyValue } from "../values/key-value";
-import { writesFor } from "./ending";
+import { planTakeOutcome } from "./ending";
 import type { Job } from "./job";
 import type { Queue, QueueOptions } from "./queue";
 import { QueueKeys } from "./queue-keys";
@@ -99,7 +99,7 @@ describe("an attempt", () => {
     };
     const facts = { keys: new QueueKeys("q"), attemptsMax: 5, now: 0, isFrugal: false };
     const ending = { kind: "excused", delayMs: 0, isSuspect: false } as const;
-    expect(writesFor(ending, { id: "7", revision: 9 }, found, facts)).toBeUndefined();
+    expect(planTakeOutcome(ending, { id: "7", revision: 9 }, found, facts)).toBeUndefined();
   });
 
   it.each([

@@ -1,7 +1,7 @@
 // Decides what happens to a job when a take (one worker's hold on it) ends without `finish`.
 //
 // Only the job's own failure may use up an attempt. But a partitioned worker looks like one that has crashed, and nobody can wait for it. So every take counts as an attempt at first, and a surviving worker *excuses* its take afterwards, which gives the attempt back. It does so even if another worker has requeued the job meanwhile, has taken it, or has given it up. Counting only proven failures would let a job that kills its workers run forever.
-import { attemptsOf, causeOf, excusedOf, isCopied, type Excused, type JobKeys } from "@quorate/queue";
+import { countAttempts, parseCause, parseExcused, isCopied, type Excused, type JobKeys } from "@quorate/queue";
 import { operation, type Operation } from "../kv/transaction";
 import { CRASH_SUSPECT, type QueueKeys } from "./queue-keys";
 import type { JobFailure } from "./reason";
@@ -56,7 +56,7 @@ const EXCUSED_REVISIONS_MAX = 16;
  *
  * @returns `undefined` if there is nothing to write, for example because an earlier call has written it.
  */
-export function writesFor(
+export function planTakeOutcome(
   outcome: Ending,
   take: Take,
   jobKeys: JobKeys,
@@ -66,7 +66,7 @@ export function writesFor(
   const { keys, attemptsMax, now, isFrugal } = input;
   if (job === undefined)
     return outcome.kind === "excused" ? planRevival(take, outcome.isClose, jobKeys, input) : undefined;
-  const excused = excusedOf(job, jobKeys.excused);
+  const excused = parseExcused(job, jobKeys.excused);
   const isLastTake = job.modRevision === take.revision;
   const isAbandoned = isLastTake && ready === undefined && taken === undefined;
   const isUnresolved = isAbandoned || taken?.modRevision === take.revision;
@@ -96,7 +96,7 @@ export function writesFor(
   const mustApply =
     outcome.kind === "crashed" ? isAbandoned : isUnresolved || (isRequeued && outcome.kind === "given-up");
   if (!mustApply) return undefined;
-  const attempts = attemptsOf(job, jobKeys.excused);
+  const attempts = countAttempts(job, jobKeys.excused);
   if (outcome.kind === "failed" && attempts < attemptsMax) return requeue(outcome.delayMs, false);
   if (outcome.kind === "crashed" && attempts < attemptsMax) {
     const saveTrace = traceparent === undefined ? [] : [putExcused(keys, take.id, { ...excused, traceparent })];
@@ -122,7 +122,7 @@ function planRevival(
   { dead, causes }: JobKeys,
   { keys, isFrugal }: TakeOutcomeInput,
 ): EndingWrites | undefined {
-  const cause = dead && causeOf(dead, causes);
+  const cause = dead && parseCause(dead, causes);
   const updated = cause?.excused && withExcuse(cause.excused, take, isClose);
   if (dead === undefined || updated === undefined) return undefined;
   const { id } = take;

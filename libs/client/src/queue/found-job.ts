@@ -1,4 +1,4 @@
-import { recordOf, type JobKeys, type JobRecord, type JobState } from "@quorate/queue";
+import { toJobRecord, type JobKeys, type JobRecord, type JobState } from "@quorate/queue";
 import { KeyValue } from "../values/key-value";
 import { StoredJob } from "./job";
 
@@ -27,7 +27,7 @@ export class FoundJob extends StoredJob {
       value: _value,
       keys: _keys,
       ...fields
-    } = recordOf(id, found, untilMs);
+    } = toJobRecord(id, found, untilMs);
     super(shownId, new KeyValue(payload));
     this.#uniqueId = uniqueId;
     Object.assign(this, fields);
@@ -39,7 +39,7 @@ export class FoundJob extends StoredJob {
   }
 }
 
-export function foundJobOf({ uniqueId, keys, dueTime }: JobRecord): FoundJob {
+export function toFoundJob({ uniqueId, keys, dueTime }: JobRecord): FoundJob {
   return new FoundJob(uniqueId, keys, dueTime?.getTime());
 }
 

@@ -101,7 +101,7 @@ export class JobIds {
       this.#unsentRead = undefined;
       const attempt = (attempts: number): Promise<RangeResult> =>
         client.range(exactly(keys.of("jobs")), step(attempts));
-      return (await repeat(attempt, { clock, forMs: READ_RETRY_MS })).revision;
+      return (await repeat(attempt, { clock, retryForMs: READ_RETRY_MS })).revision;
     });
     this.#lastRead = read.catch(() => undefined);
     return read;

@@ -7,7 +7,7 @@ import type { Take } from "./ending";
 import { keysRead, type QueueKeys } from "./queue-keys";
 
 /** Returns a stored value if it is a trace context. */
-export function traceIn(value: unknown): string | undefined {
+export function asTraceparent(value: unknown): string | undefined {
   return typeof value === "string" && TRACEPARENT.test(value) ? value : undefined;
 }
 

@@ -1,12 +1,12 @@
 import { utf8 } from "@quorate/base";
-import { attemptsOf, excusedOf, shownIdOf, type Excused } from "@quorate/queue";
+import { countAttempts, parseExcused, toPublicId, type Excused } from "@quorate/queue";
 import { untilAborted } from "../calls/abort";
-import { isBusy, isExhaustedForNow } from "../calls/refusals";
+import { isBusy, isTemporarilyExhausted } from "../calls/refusals";
 import { isTemporary, repeat, type RepeatOptions } from "../calls/repeat";
 import type { ClientSpan } from "../calls/client-spans";
 import { isSampled } from "../calls/traces";
 import { invalidArgument, QuorateError } from "../errors";
-import { guardIn } from "../kv/guard";
+import { bindGuardToNamespace } from "../kv/guard";
 import { compare, type Condition, type TransactionPlan } from "../kv/transaction";
 import { ClaimLostError } from "../recipes/claim";
 import { RepeatingStore } from "../recipes/repeating-store";
@@ -14,7 +14,7 @@ import { TRANSACT, type TransactOptions } from "../transact/transact";
 import { SHARING } from "../transact/shared-commits";
 import {
   assume,
-  hasRoomFor,
+  canWriteMore,
   hasWritten,
   type Transaction,
   isReading,
@@ -26,9 +26,9 @@ import { endTake } from "./end-take";
 import type { Ending } from "./ending";
 import type { QueueContext } from "./queue-context";
 import { jobFailureOf } from "./reason";
-import { traceIn } from "./job-trace";
+import { asTraceparent } from "./job-trace";
 import { CRASH_SUSPECT } from "./queue-keys";
-import { jsonOf } from "../json";
+import { toJsonValue } from "../json";
 import type { WorkerLease } from "./worker-lease";
 import { CallDeclaration, DELAY, withoutOptions } from "../calls/options";
 
@@ -60,7 +60,7 @@ export class StoredJob {
 
   /** For `JSON.stringify`. */
   toJSON(): unknown {
-    return jsonOf({ ...(this as object), text: undefined });
+    return toJsonValue({ ...(this as object), text: undefined });
   }
 }
 
@@ -132,14 +132,14 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** @internal */
   constructor({ job: stored, excused, name, mark }: TakenKeys, lease: WorkerLease, context: QueueContext) {
     const storedId = context.keys.idOf("jobs", stored)!;
-    super(shownIdOf(storedId), stored);
+    super(toPublicId(storedId), stored);
     this.#storedId = storedId;
     this.#ownedNameKey = name?.text === storedId;
-    this.attempt = Math.max(1, attemptsOf(stored, excused));
+    this.attempt = Math.max(1, countAttempts(stored, excused));
     this.#isSuspect = mark === CRASH_SUSPECT;
-    this.#excused = excusedOf(stored, excused);
+    this.#excused = parseExcused(stored, excused);
     this.fencingToken = stored.modRevision;
-    this.#addTraceparent = traceIn(mark) ?? traceIn(this.#excused.traceparent);
+    this.#addTraceparent = asTraceparent(mark) ?? asTraceparent(this.#excused.traceparent);
     if (isSampled(this.#addTraceparent)) this.traceparent = this.#addTraceparent;
     this.#lease = lease;
     this.#leaseUse = lease.use();
@@ -161,7 +161,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** A condition that is true as long as the job is held, for writes before it is finished: `client.put(key, value, { guard: job.guard })`. */
   get guard(): Condition {
     const { keys, keySpace } = this.#context;
-    return guardIn(keySpace, keys.isTaken(this.#storedId, this.fencingToken));
+    return bindGuardToNamespace(keySpace, keys.isTaken(this.#storedId, this.fencingToken));
   }
 
   /**
@@ -213,7 +213,7 @@ export class Job extends StoredJob implements AsyncDisposable {
       // `run` has cancelled the next job with this id, which points the key in `names` back at this job.
       if (name !== undefined && writtenValue(tx, name) === this.#storedId) tx.delete(name);
       const deletesName = name !== undefined && !hasWritten(tx, name);
-      deletesMetadata = (!deletesName || isNameAssumed) && hasRoomFor(tx, metadataKeys.length);
+      deletesMetadata = (!deletesName || isNameAssumed) && canWriteMore(tx, metadataKeys.length);
       isNameAssumed = false;
       if (deletesMetadata && deletesName) {
         assume(tx, compare.value(name, "=", this.#storedId));
@@ -414,7 +414,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     const { looseEnds, closingClient: client, clock, spans, ttlSeconds } = this.#context;
     const store = new RepeatingStore(looseEnds.closed, { client, clock });
     // Even a worker that is being stopped waits for a rate limit, because its job would otherwise count as crashed.
-    const retryOptions: RepeatOptions = { clock, signal: looseEnds.closed, forMs: ttlSeconds * 1000, after: isBusy };
+    const retryOptions: RepeatOptions = { clock, signal: looseEnds.closed, retryForMs: ttlSeconds * 1000, after: isBusy };
     const options = {
       commit: (plan: TransactionPlan): Promise<TransactionResult> =>
         this.#retryUntilSpace(() => repeat(() => store.write(plan), retryOptions)),
@@ -443,7 +443,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   async #retryUntilSpace<T>(write: () => Promise<T>, mayWait = (): boolean => true): Promise<T> {
     const signal = this.#stopSignal;
     const shouldRetry = (error: unknown): boolean => {
-      this.#waitsForSpace = signal !== undefined && mayWait() && isExhaustedForNow(error);
+      this.#waitsForSpace = signal !== undefined && mayWait() && isTemporarilyExhausted(error);
       return this.#waitsForSpace && !signal!.aborted;
     };
     const result = await repeat(write, { clock: this.#context.clock, signal, after: shouldRetry });

@@ -1,10 +1,10 @@
 /** Turns payloads into bytes, and checks them with the schema of a typed queue. */
 import { messageOf } from "@quorate/base";
-import { encoderOf, InvalidValueError } from "../bucket/bucket-entry";
+import { createEncoder, InvalidValueError } from "../bucket/bucket-entry";
 import { exactJson } from "../bucket/exact-json";
 import { readJson } from "../bucket/schema-json";
 import { invalidArgument } from "../errors";
-import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
+import { toBytes, copyIfBytes, type Bytes } from "../values/bytes";
 import type { Job } from "./job";
 import type { QueueContext } from "./queue-context";
 import { isRecord } from "../values/record";
@@ -26,14 +26,14 @@ type Context = Pick<QueueContext, "schema" | "keys">;
 export function encodePayload(payload: unknown, { schema, keys }: Context): EncodedPayload {
   if (schema === undefined) {
     const isJson = Array.isArray(payload) || isRecord(payload);
-    const bytes = bytesOf(isJson ? untypedJson(payload, keys.name) : copyIfBytes(payload as Bytes));
+    const bytes = toBytes(isJson ? untypedJson(payload, keys.name) : copyIfBytes(payload as Bytes));
     return { size: bytes.length, bytes };
   }
   const toError = (cause: unknown): Error =>
     new InvalidValueError(keys.of("jobs"), 0, cause, `The payload for the queue ${keys.name}`);
-  const json = encoderOf(schema, payload, toError)();
+  const json = createEncoder(schema, payload, toError)();
   if (typeof json === "string") return encodePayload(json, { keys });
-  const bytes = json.then(bytesOf);
+  const bytes = json.then(toBytes);
   bytes.catch(() => undefined); // the call may fail for another reason before it waits for them
   return { size: Buffer.byteLength(JSON.stringify(payload)), bytes };
 }

@@ -1,4 +1,4 @@
-import { cursorOf, JOB_STATES, type JobState } from "@quorate/queue";
+import { encodeCursor, JOB_STATES, type JobState } from "@quorate/queue";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { operation, type Operation } from "../kv/transaction";
 import { prefix } from "../values/key-range";
@@ -139,7 +139,7 @@ describe("the cost of a queue", () => {
     const operations = {
       ...Object.fromEntries(JOB_STATES.map((listed) => [listed, () => queue.list(listed, { limit: 20 })])),
       "a later page": () =>
-        queue.list(state, { limit: 20, after: cursorOf(state, `${count / 2}`.padStart(16, "0")) }),
+        queue.list(state, { limit: 20, after: encodeCursor(state, `${count / 2}`.padStart(16, "0")) }),
       pause: () => queue.pause().then(() => queue.resume()),
     };
     const costs: Record<string, [number, number]> = {};

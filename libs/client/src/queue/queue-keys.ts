@@ -139,8 +139,8 @@ export function rangeOperation({ start, end, isDescending, ...options }: Read, r
   return operation.range({ start, end }, { ...options, ...order, revision });
 }
 
-export function foundIn(result: OperationResult | undefined): Found {
-  return { keyValues: keysRead(result), count: countOf(result) };
+export function toReadResult(result: OperationResult | undefined): Found {
+  return { keyValues: keysRead(result), count: rangeCount(result) };
 }
 
 /** Returns the keys that an operation has read, also inside nested transactions. */
@@ -149,6 +149,6 @@ export function keysRead(result: OperationResult | undefined): readonly KeyValue
   return result?.kind === "range" ? result.keyValues : [];
 }
 
-export function countOf(result: OperationResult | undefined): number {
+export function rangeCount(result: OperationResult | undefined): number {
   return result?.kind === "range" ? result.count : 0;
 }

@@ -1,4 +1,4 @@
-import { cursorProblem, JOB_STATES, PAGE_JOBS_MAX, PARTS, shownIdOf, type JobState } from "@quorate/queue";
+import { cursorProblem, JOB_STATES, PAGE_JOBS_MAX, PARTS, toPublicId, type JobState } from "@quorate/queue";
 import { registerKeyPrefixes } from "../bucket/key-owners";
 import type { InputOf, OutputOf, Schema } from "../bucket/schema";
 import { untilAborted, withDeadline } from "../calls/abort";
@@ -9,12 +9,12 @@ import { GUARD_OPTIONS, type GuardOptions } from "../kv/guard";
 import { PART_ADVICE } from "../kv/transaction";
 import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
 import { SharedCommits } from "../transact/shared-commits";
-import { during, transactionAt, type Transaction } from "../transact/transaction-scope";
+import { during, transactionInNamespace, type Transaction } from "../transact/transaction-scope";
 import { described, type Bytes } from "../values/bytes";
 import { JOB_OPTIONS, JobAdder, type AddResult, type JobOptions } from "./add-jobs";
 import { DeadJob } from "./dead-job";
 import { changeAllDead, deadPages, type AllDeadOptions } from "./dead-jobs";
-import { foundJobOf, type FoundJob, type JobPage } from "./found-job";
+import { toFoundJob, type FoundJob, type JobPage } from "./found-job";
 import type { Job, TypedJob } from "./job";
 import { LooseEnds } from "./loose-ends";
 import { encodePayload } from "./payloads";
@@ -139,7 +139,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     // The callback runs in a microtask, so that an exception in it can't interrupt a step of the queue.
     const died = (id: string, attempts: number): void =>
       dependencies.spans.inForeground(() =>
-        queueMicrotask(() => (onDead === undefined ? warn(id, attempts) : onDead(shownIdOf(id), attempts))),
+        queueMicrotask(() => (onDead === undefined ? warn(id, attempts) : onDead(toPublicId(id), attempts))),
       );
     this.#context = {
       ...dependencies,
@@ -181,7 +181,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   /** Adds and cancels jobs in a transaction of any namespace of this connection: `job.finish((tx) => mails.in(tx).add(mail))`. */
   in(transaction: Transaction): QueueTransaction<Added> {
     const { root, keySpace, keys } = this.#context;
-    const tx = transactionAt({ root, keys: keySpace }, transaction, `the queue ${keys.name}`);
+    const tx = transactionInNamespace({ root, keys: keySpace }, transaction, `the queue ${keys.name}`);
     const add = async (
       payload: Added,
       options: AddOptions,
@@ -189,7 +189,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     ): Promise<string | AddResult> => {
       ADD_IN_TRANSACTION.check(options);
       return toAddResult(
-        await this.#adder.addIn(tx, encodePayload(payload, this.#context), options, span),
+        await this.#adder.addInTransaction(tx, encodePayload(payload, this.#context), options, span),
         options,
       );
     };
@@ -199,7 +199,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
       cancel: (id: string, extra?: unknown) =>
         during(tx, () => {
           checkCancelInOptions(extra);
-          return this.#storedJobs.jobs({}).cancelIn(tx, checkedId("cancel", id));
+          return this.#storedJobs.jobs({}).cancelInTransaction(tx, checkedId("cancel", id));
         }),
     } as QueueTransaction<Added>;
   }
@@ -207,7 +207,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   /** Looks up the newest job with the id that `add` has returned. @returns `undefined` if it was finished or cancelled, or never added. */
   async get(id: string, options: WaitOptions = {}): Promise<FoundJob | undefined> {
     const record = await this.#storedJobs.jobs(GET.check(options)).get(checkedId("get", id));
-    return record && foundJobOf(record);
+    return record && toFoundJob(record);
   }
 
   /** Reads a page of the jobs in one state, oldest first. Delayed jobs are in the order of their times. */
@@ -220,7 +220,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     const problem = cursorProblem(state, after);
     if (problem !== undefined) throw invalidArgument(problem);
     const page = await this.#storedJobs.jobs(waitOptions).list(state, { after, limit });
-    return { ...page, jobs: page.jobs.map(foundJobOf) };
+    return { ...page, jobs: page.jobs.map(toFoundJob) };
   }
 
   /**

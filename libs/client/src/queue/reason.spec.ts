@@ -1,4 +1,4 @@
-import { reasonOf } from "./reason";
+import { describeThrown } from "./reason";
 
 describe("the reason of a failed job", () => {
   it.each([
@@ -10,6 +10,6 @@ describe("the reason of a failed job", () => {
       "[Object: null prototype] { status: 503 }",
     ],
   ])("tells what was thrown: %o", (thrown, reason) => {
-    expect(reasonOf(thrown)).toBe(reason);
+    expect(describeThrown(thrown)).toBe(reason);
   });
 });

@@ -3,7 +3,7 @@ import { messageOf } from "@quorate/base";
 import { quietly } from "../calls/traces";
 
 /** Returns a text for anything that a handler may throw. A plain object has no text of its own, and a getter may throw itself. */
-export function reasonOf(thrown: unknown, toText: (thrown: unknown) => unknown = messageOf): string {
+export function describeThrown(thrown: unknown, toText: (thrown: unknown) => unknown = messageOf): string {
   for (const format of [toText, inspect]) {
     try {
       const text = String(format(thrown));
@@ -23,5 +23,5 @@ export interface JobFailure {
 
 export function jobFailureOf(thrown: unknown): JobFailure {
   const stack = quietly(() => (thrown as Partial<Error>).stack);
-  return { reason: reasonOf(thrown), stack: typeof stack === "string" ? stack : undefined };
+  return { reason: describeThrown(thrown), stack: typeof stack === "string" ? stack : undefined };
 }

@@ -1,6 +1,6 @@
 import { maxOf } from "@quorate/base";
 import { OFFERED_JOBS_MAX } from "@quorate/protocol";
-import { payloadBytesOf } from "@quorate/queue";
+import { estimatePayloadBytes } from "@quorate/queue";
 import type { ReadyJob } from "./queue-keys";
 
 /** The most payload bytes that one round of takes makes the cluster rewrite and return. */
@@ -22,7 +22,7 @@ export class RoundSize {
   /** Returns the first jobs that fit into a round, and at least one. */
   fitting(jobs: readonly ReadyJob[]): readonly ReadyJob[] {
     let bytes = 0;
-    const end = jobs.findIndex(({ id }) => (bytes += payloadBytesOf(id) ?? this.#estimatedPayloadBytes) > ROUND_BYTES);
+    const end = jobs.findIndex(({ id }) => (bytes += estimatePayloadBytes(id) ?? this.#estimatedPayloadBytes) > ROUND_BYTES);
     const count = end < 0 ? jobs.length : Math.max(1, end);
     this.#jobsMax = end < 0 ? Math.min(OFFERED_JOBS_MAX, 2 * this.#jobsMax) : count;
     return jobs.slice(0, count);

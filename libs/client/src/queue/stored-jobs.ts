@@ -81,7 +81,7 @@ export class StoredJobs {
    *
    * @param finishingJobKey The key in `jobs` of a job that doesn't count.
    */
-  async holderOf(tx: Transaction, id: string, finishingJobKey: string | undefined): Promise<IdHolder | undefined> {
+  async findIdHolder(tx: Transaction, id: string, finishingJobKey: string | undefined): Promise<IdHolder | undefined> {
     const { keys } = this.context;
     // The id may also be the `jobId` of a failed `add`, which means that very job.
     const [job, dead, remembered, name] = await Promise.all([

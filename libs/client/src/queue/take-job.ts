@@ -13,7 +13,7 @@ import { KeyValue } from "../values/key-value";
 import type { OperationResult } from "../values/results";
 import { Job, type TakenKeys } from "./job";
 import type { QueueContext } from "./queue-context";
-import { countOf, keysRead, type ReadyJob } from "./queue-keys";
+import { rangeCount, keysRead, type ReadyJob } from "./queue-keys";
 import type { WorkerLease } from "./worker-lease";
 
 export interface Taken {
@@ -36,7 +36,7 @@ export async function takeJob(ready: ReadyJob, lease: WorkerLease, context: Queu
   try {
     const response = await commit(client, keys.take(ready, lease.id), { ...step(), signal: looseEnds.closed });
     if (!response.succeeded)
-      return countOf(response.results[0]) > 0 ? { isGone: false, isPaused: true } : { isGone: true };
+      return rangeCount(response.results[0]) > 0 ? { isGone: false, isPaused: true } : { isGone: true };
     return { isGone: true, job: new Job(parseTakeResults(response.results, response.revision, ready), lease, context) };
   } catch (error) {
     if (hasHadNoEffect(error)) return handleRejectedTake(error as QuorateError, ready, lease, context);

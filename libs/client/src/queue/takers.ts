@@ -15,7 +15,7 @@ import type { Job } from "./job";
 import { OfferedJobs } from "./offered-jobs";
 import { waitForResume } from "./pause-watch";
 import type { QueueContext } from "./queue-context";
-import { countOf, CRASH_SUSPECT, foundIn, keysRead, rangeOperation, type ReadyJob } from "./queue-keys";
+import { rangeCount, CRASH_SUSPECT, toReadResult, keysRead, rangeOperation, type ReadyJob } from "./queue-keys";
 import { ReadyWatch, type ReadyJobs } from "./ready-watch";
 import { StarvationGuard } from "./released-turns";
 import { RoundSize } from "./round-size";
@@ -258,12 +258,12 @@ export class Takers {
   async #readReady(limit: number, signal: AbortSignal): Promise<ReadyJobs | { readonly pausedAt: number }> {
     const { clock, keys, wallClock } = this.context;
     let response = await this.#read(limit, signal);
-    if (countOf(response.results[5]) > 0) return { pausedAt: response.revision };
+    if (rangeCount(response.results[5]) > 0) return { pausedAt: response.revision };
     try {
       if (await wakeDueJobs(keysRead(response.results[3]), this.context, signal))
         response = await this.#read(limit, signal);
       // Another worker may die meanwhile, and the watch begins only after the last read.
-      const nestedCount = (): number => keys.nestedCountOf(foundIn(response.results[4]));
+      const nestedCount = (): number => keys.nestedCountOf(toReadResult(response.results[4]));
       while (this.#shouldRequeueAbandoned(abandonedCount(response.results) - nestedCount())) {
         await returnAbandoned(nestedCount() > 0, this.context, signal);
         response = await this.#read(limit, signal);
@@ -280,7 +280,7 @@ export class Takers {
     const ready = keysRead(response.results[1]).map((key) => keys.readyJobOf(key));
     const read = {
       ready,
-      isComplete: ready.length === countOf(response.results[1]),
+      isComplete: ready.length === rangeCount(response.results[1]),
       revision: response.revision,
       dueInMs,
     };

@@ -8,7 +8,7 @@ import { QuorateError } from "../errors";
 import type { Job } from "./job";
 import { decodePayload } from "./payloads";
 import type { QueueContext } from "./queue-context";
-import { reasonOf } from "./reason";
+import { describeThrown } from "./reason";
 import type { Takers } from "./takers";
 import { AMOUNT, callback, DELAY, POSITIVE_MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
 
@@ -149,7 +149,7 @@ export async function fitsSchema(job: Job, context: QueueContext): Promise<boole
 
 function warnOfFailure(error: unknown, job: Job, keys: QueueContext["keys"]): void {
   process.emitWarning(
-    `Attempt ${job.attempt} of ${keys.of("jobs", job.id)} failed: ${reasonOf(error, String).slice(0, WARNING_CHARACTERS_MAX)}`,
+    `Attempt ${job.attempt} of ${keys.of("jobs", job.id)} failed: ${describeThrown(error, String).slice(0, WARNING_CHARACTERS_MAX)}`,
   );
 }
 

@@ -1,5 +1,5 @@
 import { cancelled } from "../errors";
-import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
+import { toBytes, copyIfBytes, type Bytes } from "../values/bytes";
 import { FirstAbort, withDeadline } from "../calls/abort";
 import { repeat } from "../calls/repeat";
 import type { Lease } from "../kv/lease";
@@ -38,7 +38,7 @@ export async function acquireClaim(
   { mayWait } = { mayWait: true },
 ): Promise<ClaimFields | undefined> {
   ACQUIRE_CALL.check(options);
-  const request = { ...recipe, name: bytesOf(name, "name"), value: bytesOf(copyIfBytes(value)) };
+  const request = { ...recipe, name: toBytes(name, "name"), value: toBytes(copyIfBytes(value)) };
   return withDeadline(options, dependencies, (signal) =>
     acquire({ ...request, ...(signal && { signal }) }, mayWait, dependencies),
   );
@@ -99,7 +99,7 @@ class LeasePerClaim implements ClaimSource {
     const { client, clock } = this.dependencies;
     // It is safe to repeat: a lease whose response was lost has no keys and expires.
     const grant = (): Promise<Lease> => client.lease(ttlSeconds, { signal });
-    const lease = await repeat(grant, { clock, signal, forMs: GRANT_RETRY_MS });
+    const lease = await repeat(grant, { clock, signal, retryForMs: GRANT_RETRY_MS });
     return {
       lease,
       keySuffix: "",

@@ -1,12 +1,12 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { QuorateError } from "../errors";
-import { guardIn } from "../kv/guard";
+import { bindGuardToNamespace } from "../kv/guard";
 import type { Condition } from "../kv/transaction";
 import type { ClaimLease } from "./claim-source";
 import { isQueued } from "./contender-queue";
 import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";
 import { RepeatingStore } from "./repeating-store";
-import { JsonError, jsonOf } from "../json";
+import { JsonError, toJsonValue } from "../json";
 
 /** A lock, leadership or job was lost, or lost before it was acquired. The `lost` signal has it as its reason. */
 export class ClaimLostError extends JsonError {
@@ -18,7 +18,7 @@ export class ClaimLostError extends JsonError {
     why: string,
     options?: ErrorOptions,
   ) {
-    super(`Lost ${textOf(key)}: ${why}`, options);
+    super(`Lost ${decodeUtf8(key)}: ${why}`, options);
   }
 }
 
@@ -70,12 +70,12 @@ export class Claim implements AsyncDisposable {
   /** For `JSON.stringify`. */
   toJSON(): unknown {
     const { key, fencingToken, revision, leaseId } = this;
-    return jsonOf({ key, fencingToken, revision, leaseId });
+    return toJsonValue({ key, fencingToken, revision, leaseId });
   }
 
   /** The key read as UTF-8. */
   get keyText(): string {
-    return textOf(this.key);
+    return decodeUtf8(this.key);
   }
 
   get leaseId(): bigint {
@@ -99,7 +99,7 @@ export class Claim implements AsyncDisposable {
 
   /** A condition that is true as long as the claim is held: `client.put(key, value, { guard: lock.guard })`. */
   get guard(): Condition {
-    return guardIn(this.#keySpace, isQueued({ key: this.key, createRevision: this.fencingToken }));
+    return bindGuardToNamespace(this.#keySpace, isQueued({ key: this.key, createRevision: this.fencingToken }));
   }
 
   /**

@@ -1,5 +1,5 @@
 import { concatBytes, utf8 } from "@quorate/base";
-import { bytesOf, type Bytes } from "../values/bytes";
+import { toBytes, type Bytes } from "../values/bytes";
 import { prefix, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { RangeOptions } from "../kv/requests";
@@ -46,7 +46,7 @@ export const FIRST_CONTENDER = { sortBy: "create", order: "ascending", limit: 1 
 
 /** Returns the range that holds the keys of all contenders. */
 export function contenderKeys(name: Bytes): KeyRange {
-  return prefix(concatBytes([bytesOf(name), utf8("/")]));
+  return prefix(concatBytes([toBytes(name), utf8("/")]));
 }
 
 /** A condition that holds as long as the contender is in its queue. */

@@ -4,7 +4,7 @@
  * etcd counts every key under `NAME/`. So the key `orders/7/items` would hold the lock `orders/7` for ever, and the leader of `sched/eu` would
  * also lead `sched`. All clients still agree on the order of the real contenders, so they can share a lock.
  */
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import type { CallOptions } from "../calls/pending-call";
 import { QuorateError } from "../errors";
 import { rangePages, type RangeCall } from "../kv/range-pages";
@@ -31,13 +31,13 @@ const LEASE_DIGITS_MIN = 12;
  * To ignore it could let two clients hold the lock.
  */
 export function isContender(keys: KeyRange, { key, keyText, lease }: KeyValue): boolean {
-  const name = textOf(key.subarray(keys.start.length));
+  const name = decodeUtf8(key.subarray(keys.start.length));
   if (lease === 0n || name.includes("/")) return false;
   const id = CONTENDER_NAME.exec(name)?.[1] ?? "";
   if (id === lease.toString(16) || id === lease.toString() || id.length >= LEASE_DIGITS_MIN) return true;
   throw new QuorateError(
     "FAILED_PRECONDITION",
-    `Cannot use the lock or election ${JSON.stringify(textOf(keys.start.subarray(0, -1)))}: the key ${JSON.stringify(keyText)} has a lease, so it may be a contender, but it isn't named after that lease. Choose a name that no other keys begin with`,
+    `Cannot use the lock or election ${JSON.stringify(decodeUtf8(keys.start.subarray(0, -1)))}: the key ${JSON.stringify(keyText)} has a lease, so it may be a contender, but it isn't named after that lease. Choose a name that no other keys begin with`,
     "definite",
   );
 }

@@ -16,7 +16,7 @@ import {
   commitWithKnownOutcome,
   type CommitDependencies,
   type Decision,
-  type PlanOf,
+  type PlanBuilder,
 } from "./commit-with-known-outcome";
 import type { Contention } from "./contention";
 import type { KeyQueues, KeyTicket } from "./key-turns";
@@ -245,7 +245,7 @@ export class Attempts<T> {
         ...step(attempts, ticket.end - clock.now()),
       });
     try {
-      return await repeat(attempt, { clock, signal, forMs: ticket.end - clock.now() });
+      return await repeat(attempt, { clock, signal, retryForMs: ticket.end - clock.now() });
     } catch (error) {
       if (error instanceof QuorateError && error.code === "OUT_OF_RANGE") this.#compactionError = error;
       throw error;
@@ -328,7 +328,7 @@ export class Attempts<T> {
     const change =
       changed && changed.end === undefined && others.length === 0 ? scope.changeOf(changed.start) : undefined;
     let inFlightWrite: SentWrite | undefined;
-    const buildPlan: PlanOf = (marker, proof) => {
+    const buildPlan: PlanBuilder = (marker, proof) => {
       const conditions = this.#speculation?.conditions;
       const plan = conditions === undefined ? scope.plan : scope.writesIf(conditions);
       inFlightWrite?.ended(undefined);

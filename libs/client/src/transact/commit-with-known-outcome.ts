@@ -76,7 +76,7 @@ export interface CommitOptions extends Pick<CallOptions, "signal"> {
  *
  * @param proof A condition that holds once this transaction has taken effect, until its response has arrived.
  */
-export type PlanOf = (marker: Marker, proof: Condition) => TransactionPlan;
+export type PlanBuilder = (marker: Marker, proof: Condition) => TransactionPlan;
 
 const DEFAULT_RESOLVE_TIMEOUT_MS = 20_000;
 
@@ -86,7 +86,7 @@ const DEFAULT_RESOLVE_TIMEOUT_MS = 20_000;
  * @throws {QuorateError} `definite`: the cluster refused it. `unknown`: it was not decided in time.
  */
 export async function commitWithKnownOutcome(
-  planOrBuilder: TransactionPlan | PlanOf,
+  planOrBuilder: TransactionPlan | PlanBuilder,
   options: CommitOptions,
   dependencies: CommitDependencies,
   isRetry = false,
@@ -166,7 +166,7 @@ async function resolveUnknownOutcome(
   try {
     const commit = (attempts: number): Promise<TransactionResult> =>
       fence.commit({ ...step(attempts), signal });
-    response = await repeat(commit, { clock, signal, forMs: decideMs });
+    response = await repeat(commit, { clock, signal, retryForMs: decideMs });
   } catch {
     throw cause;
   }

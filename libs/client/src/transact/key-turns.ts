@@ -19,7 +19,7 @@ interface KeyWaiter {
 interface KeyQueue {
   readonly waiters: Set<KeyWaiter>;
   /** The time of the last write. */
-  movedAt: number;
+  lastWriteAt: number;
   /** The pipelining window: how many commits may be in flight behind the first. Each success adds one, so failures never waste more work than was useful. */
   window: number;
 }
@@ -77,17 +77,17 @@ export class KeyQueues {
   moved(waiter: KeyWaiter, now: number): void {
     for (const key of waiter.keys) {
       const queue = this.#queues.get(key)!;
-      queue.movedAt = now;
+      queue.lastWriteAt = now;
       queue.window = Math.min(WINDOW_MAX, queue.window + 1);
     }
   }
 
   lastMove(waiter: KeyWaiter): number {
-    return maxOf([...waiter.keys].map((key) => this.#queues.get(key)!.movedAt));
+    return maxOf([...waiter.keys].map((key) => this.#queues.get(key)!.lastWriteAt));
   }
 
   join(waiter: KeyWaiter, key: string): void {
-    if (!this.#queues.has(key)) this.#queues.set(key, { waiters: new Set(), movedAt: -Infinity, window: 0 });
+    if (!this.#queues.has(key)) this.#queues.set(key, { waiters: new Set(), lastWriteAt: -Infinity, window: 0 });
     this.#queues.get(key)!.waiters.add(waiter);
     waiter.keys.add(key);
   }

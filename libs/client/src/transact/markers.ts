@@ -189,7 +189,7 @@ export class Markers {
       if (userPrefix !== SHARED_PREFIX) this.#usesSharedPrefix ??= !(await this.mayUse(userPrefix, step(attempts)));
       this.#lease = { id, endsAt: sentAt + ttlSeconds * 1000, free: [], made: 0, revision };
     };
-    await repeat(grant, { clock: this.clock, forMs: GRANT_RETRY_MS });
+    await repeat(grant, { clock: this.clock, retryForMs: GRANT_RETRY_MS });
   }
 }
 

@@ -5,7 +5,7 @@
  *
  * The revision of that write isn't known yet, so the commit can't compare it. It compares the predecessor's commit marker, which proves that the write has happened, and the key's version and create revision, which prove that no other write has followed. If the predecessor fails, or is overtaken, these conditions fail, and the function runs again.
  */
-import { copyOf } from "@quorate/base";
+import { copyBytes } from "@quorate/base";
 import { untilAborted } from "../calls/abort";
 import { QuorateError } from "../errors";
 import { compare, type Condition } from "../kv/transaction";
@@ -61,7 +61,7 @@ export class Forecast {
     private readonly write: SentWrite,
   ) {
     const { after } = write;
-    this.keyValue = new KeyValue({ ...after, key: copyOf(key), value: copyOf(after.value), modRevision: 0 });
+    this.keyValue = new KeyValue({ ...after, key: copyBytes(key), value: copyBytes(after.value), modRevision: 0 });
     Object.defineProperty(this.keyValue, "modRevision", { get: () => this.#revision() });
   }
 

@@ -1,7 +1,7 @@
-import { binaryString, bytesOfBinaryString, compareBytes, concatBytes, textOf } from "@quorate/base";
+import { binaryString, binaryStringToBytes, compareBytes, concatBytes, decodeUtf8 } from "@quorate/base";
 import { invalidArgument, QuorateError } from "../errors";
-import { bytesOf, copyIfBytes, described, type Bytes } from "../values/bytes";
-import { between, exactly, includes, rangeOf, type KeyRange } from "../values/key-range";
+import { toBytes, copyIfBytes, described, type Bytes } from "../values/bytes";
+import { between, exactly, includes, toKeyRange, type KeyRange } from "../values/key-range";
 import { KeyValue } from "../values/key-value";
 import type { RangeResult, ResponseHeader } from "../values/results";
 import { keepsTtl, refuseLeaseBesideTtl, type TimeToLiveOptions } from "../kv/expiring-leases";
@@ -119,7 +119,7 @@ export class TransactionScope implements Transaction {
   }
 
   #get(key: Bytes): Promise<KeyValue | undefined> {
-    const id = binaryString(bytesOf(key, "key"));
+    const id = binaryString(toBytes(key, "key"));
     const bufferedWrite = this.#writes.get(id);
     return bufferedWrite === undefined ? this.#readStored(id, key) : Promise.resolve(bufferedWrite.after);
   }
@@ -137,9 +137,9 @@ export class TransactionScope implements Transaction {
     options: { readonly limit?: number | undefined },
   ): Promise<KeyValue[]> {
     TX_RANGE.check(options);
-    const requested = rangeOf(keys);
+    const requested = toKeyRange(keys);
     const limit = options.limit === Infinity ? 0 : (options.limit ?? 0);
-    const writes = [...this.#writes].filter(([id]) => includes(requested, bytesOfBinaryString(id)));
+    const writes = [...this.#writes].filter(([id]) => includes(requested, binaryStringToBytes(id)));
     // The keys that the function has deleted don't count.
     const deleted = writes.filter(([, { after }]) => after === undefined).length;
     const { keyValues } = await this.#readAtOneRevision(requested, limit === 0 ? 0 : limit + deleted);
@@ -162,8 +162,8 @@ export class TransactionScope implements Transaction {
     const checked = TX_PUT.check(options);
     const { ttlSeconds, lease } = checked;
     if (ttlSeconds !== undefined) refuseLeaseBesideTtl(lease);
-    const keyCopy = bytesOf(copyIfBytes(key), "key");
-    const valueCopy = bytesOf(copyIfBytes(value));
+    const keyCopy = toBytes(copyIfBytes(key), "key");
+    const valueCopy = toBytes(copyIfBytes(value));
     const id = binaryString(keyCopy);
     // A key that wasn't read gets a plain put, because finding its lease would need a round trip and the permission to read.
     const isLeaseKnown = this.#writes.has(id) || (this.#readSet.get(id)?.lease ?? 0n) !== 0n;
@@ -209,7 +209,7 @@ export class TransactionScope implements Transaction {
 
   delete(key: Bytes, options?: unknown): void {
     checkTxDeleteOptions(options);
-    const deleted = bytesOf(copyIfBytes(key), "key");
+    const deleted = toBytes(copyIfBytes(key), "key");
     this.#write(deleted, { operation: operation.delete(deleted), after: undefined });
   }
 
@@ -249,12 +249,12 @@ export class TransactionScope implements Transaction {
 
   /** Returns the key as the function has last written or read it, without a read. */
   known(key: Bytes): KeyValue | undefined {
-    const id = binaryString(bytesOf(key, "key"));
+    const id = binaryString(toBytes(key, "key"));
     return this.#writes.has(id) ? this.#writes.get(id)!.after : this.#readSet.get(id);
   }
 
   hasWritten(key: Bytes): boolean {
-    return this.#writes.has(binaryString(bytesOf(key, "key")));
+    return this.#writes.has(binaryString(toBytes(key, "key")));
   }
 
   get writeCount(): number {
@@ -280,15 +280,15 @@ export class TransactionScope implements Transaction {
 
   /** The keys that were read, as text. */
   get keysRead(): string[] {
-    return [...this.#readSet.keys()].map((id) => textOf(bytesOfBinaryString(id)));
+    return [...this.#readSet.keys()].map((id) => decodeUtf8(binaryStringToBytes(id)));
   }
 
   /** The keys and ranges that were read, and those among them that the function changes. */
   get reads(): { readonly read: KeyRange[]; readonly changed: KeyRange[] } {
     const ranges = this.#ranges.map(({ requested }) => requested);
     const keys = [...this.#readSet.keys()];
-    const written = [...this.#writes.keys()].map(bytesOfBinaryString);
-    const singleKeyRange = (id: string): KeyRange => ({ start: bytesOfBinaryString(id) });
+    const written = [...this.#writes.keys()].map(binaryStringToBytes);
+    const singleKeyRange = (id: string): KeyRange => ({ start: binaryStringToBytes(id) });
     return {
       read: [...ranges, ...keys.map(singleKeyRange)],
       changed: [
@@ -301,7 +301,7 @@ export class TransactionScope implements Transaction {
   /** The writes, on the condition that nothing changed that was read. */
   get plan(): TransactionPlan {
     const keys = [...this.#readSet].map(([id, keyValue]) =>
-      compare.modRevision(bytesOfBinaryString(id), "=", keyValue?.modRevision ?? 0),
+      compare.modRevision(binaryStringToBytes(id), "=", keyValue?.modRevision ?? 0),
     );
     const next = (this.header?.revision ?? 0) + 1;
     // A range is unchanged if the keys that it had are the same, and if it has none that is newer.
@@ -355,7 +355,7 @@ class NamespaceView implements Transaction {
 
   range(...[range, options]: Parameters<Transaction["range"]>): Promise<KeyValue[]> {
     return this.scope.during(async () => {
-      const keyValues = await this.scope.range(this.keys.range(rangeOf(range)), options);
+      const keyValues = await this.scope.range(this.keys.range(toKeyRange(range)), options);
       return keyValues.map((keyValue) => this.#stripPrefix(keyValue));
     });
   }
@@ -369,7 +369,7 @@ class NamespaceView implements Transaction {
   }
 
   outer(key: Bytes): Uint8Array {
-    return this.keys.request({ key: bytesOf(key, "key") }).key;
+    return this.keys.request({ key: toBytes(key, "key") }).key;
   }
 
   /** Removes the prefix from a key-value's key. It copies the getters without calling them, because a speculative read detects any access to its revision. */
@@ -404,7 +404,7 @@ function absoluteKey(tx: Transaction, key: Bytes): Bytes {
  *
  * @throws {QuorateError} INVALID_ARGUMENT: the transaction is of another connection, and so perhaps of another cluster or user.
  */
-export function transactionAt({ root, keys }: KeyHome, tx: Transaction, what: string): Transaction {
+export function transactionInNamespace({ root, keys }: KeyHome, tx: Transaction, what: string): Transaction {
   const scope = scopeOf(tx);
   if (scope?.root === root) return scope.in(keys);
   throw invalidArgument(
@@ -430,7 +430,7 @@ export function assume(tx: Transaction, condition: Assumption): void {
 export const WRITES_MAX = 127;
 
 /** Returns whether a transaction may write so many more keys. */
-export function hasRoomFor(tx: Transaction, writes: number): boolean {
+export function canWriteMore(tx: Transaction, writes: number): boolean {
   return (scopeOf(tx)?.writeCount ?? 0) + writes <= WRITES_MAX;
 }
 

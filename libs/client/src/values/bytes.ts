@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { copyOf, utf8 } from "@quorate/base";
+import { copyBytes, utf8 } from "@quorate/base";
 import { invalidArgument } from "../errors";
 
 /** A key or a value. A string stands for its UTF-8 bytes. */
@@ -11,7 +11,7 @@ export type Bytes = string | Uint8Array;
  * @param what Names the argument in errors.
  * @throws {QuorateError} INVALID_ARGUMENT: `value` is something else, which would be stored as an empty value.
  */
-export function bytesOf(value: Bytes, what = "value"): Uint8Array {
+export function toBytes(value: Bytes, what = "value"): Uint8Array {
   if (typeof value === "string") {
     if (value.isWellFormed()) return utf8(value);
     throw invalidArgument(
@@ -26,7 +26,7 @@ export function bytesOf(value: Bytes, what = "value"): Uint8Array {
 /** Copies a key or value that a call uses later, because the caller may reuse its buffer. What isn't bytes stays as it is. */
 export function copyIfBytes(value: Bytes): Bytes {
   const bytes = asUint8Array(value);
-  return bytes === undefined ? value : copyOf(bytes);
+  return bytes === undefined ? value : copyBytes(bytes);
 }
 
 function asUint8Array(value: unknown): Uint8Array | undefined {

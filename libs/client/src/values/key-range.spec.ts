@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { between, everyKey, exactly, prefix, startingAt } from "./key-range";
 
 describe("prefix", () => {
@@ -42,7 +42,7 @@ describe("key ranges", () => {
 
   it("encode text as UTF-8", () => {
     const { start, end } = between("ä", "ö");
-    expect([textOf(start), textOf(end!)]).toEqual(["ä", "ö"]);
+    expect([decodeUtf8(start), decodeUtf8(end!)]).toEqual(["ä", "ö"]);
   });
 
   it("start at the first key for an empty start", () => {

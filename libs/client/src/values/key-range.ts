@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { afterPrefix, compareBytes } from "@quorate/base";
-import { bytesOf, described, copyIfBytes, type Bytes } from "./bytes";
+import { toBytes, described, copyIfBytes, type Bytes } from "./bytes";
 import { invalidArgument, type QuorateError } from "../errors";
 
 /**
@@ -20,7 +20,7 @@ const UNBOUNDED = new Uint8Array([0]);
  *
  * @throws {QuorateError} INVALID_ARGUMENT: it is no range, or a string that looks like a prefix or a wildcard.
  */
-export function rangeOf(range: Bytes | KeyRange): KeyRange {
+export function toKeyRange(range: Bytes | KeyRange): KeyRange {
   if (typeof range === "string" && /(?:^|[/*>])$/.test(range)) throw notOneKey(range);
   if (typeof range === "string" || types.isUint8Array(range)) return exactly(range);
   const fields = typeof range === "object" && range !== null ? Object.keys(range) : [];
@@ -49,8 +49,8 @@ const EMPTY_START = Uint8Array.of(0);
  *
  * @throws {QuorateError} INVALID_ARGUMENT: the range is open only because a text is empty, as that of an unset variable is.
  */
-export function explicitRangeOf(range: Bytes | KeyRange, verb: "delete" | "grant"): KeyRange {
-  const { start, end } = rangeOf(range);
+export function toExplicitRange(range: Bytes | KeyRange, verb: "delete" | "grant"): KeyRange {
+  const { start, end } = toKeyRange(range);
   if (end !== undefined && (start.length === 0 || (range as KeyRange).start === EMPTY_START))
     throw invalidArgument(
       `Cannot ${verb} a range with an empty prefix or start. If you mean all keys, write everyKey()`,
@@ -64,12 +64,12 @@ export function explicitRangeOf(range: Bytes | KeyRange, verb: "delete" | "grant
 
 /** Returns the range of a single key. */
 export function exactly(key: Bytes): KeyRange {
-  return { start: bytesOf(copyIfBytes(key), "key") };
+  return { start: toBytes(copyIfBytes(key), "key") };
 }
 
 /** Returns the range of all keys that start with `text`. An empty prefix means every key, but a delete or a grant refuses it. */
 export function prefix(text: Bytes): KeyRange {
-  const start = bytesOf(copyIfBytes(text), "prefix");
+  const start = toBytes(copyIfBytes(text), "prefix");
   return start.length === 0 ? startingAt(start) : { start, end: afterPrefix(start) ?? UNBOUNDED };
 }
 
@@ -99,5 +99,5 @@ export function includes({ start, end }: KeyRange, key: Uint8Array): boolean {
 }
 
 function copyBound(key: Bytes, name: "start" | "end" = "start"): Uint8Array {
-  return bytesOf(copyIfBytes(key), `${name} of a range`);
+  return toBytes(copyIfBytes(key), `${name} of a range`);
 }

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
-import { messageOf, textOf } from "@quorate/base";
-import { jsonOf, withJson } from "../json";
+import { messageOf, decodeUtf8 } from "@quorate/base";
+import { toJsonValue, withJson } from "../json";
 
 export interface KeyValueFields {
   readonly key: Uint8Array;
@@ -16,14 +16,14 @@ export const KEY_TEXT: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
   get(this: Pick<KeyValueFields, "key">): string {
-    return textOf(this.key);
+    return decodeUtf8(this.key);
   },
 };
 export const TEXT: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
   get(this: KeyValueFields): string {
-    return textOf(this.value);
+    return decodeUtf8(this.value);
   },
 };
 
@@ -70,7 +70,7 @@ export class KeyValue implements KeyValueFields {
   /** For `JSON.stringify`. The key and the value are strings if they are UTF-8, and else `{ base64 }`. */
   toJSON(): unknown {
     const { key, value, createRevision, modRevision, version, lease } = this;
-    return jsonOf({ key, value, createRevision, modRevision, version, lease });
+    return toJsonValue({ key, value, createRevision, modRevision, version, lease });
   }
 }
 

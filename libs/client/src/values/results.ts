@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, copyOf, hexId } from "@quorate/base";
+import { EMPTY_BYTES, copyBytes, hexId } from "@quorate/base";
 import {
   alarmsFromWire,
   decodeMessage,
@@ -138,14 +138,14 @@ export interface LeaseTimeToLive {
 export function putResult(response: etcdserverpb.PutResponse.$Properties): PutResult {
   return {
     ...headerFields(response),
-    previous: response.prevKv ? keyValueOf(response.prevKv) : undefined,
+    previous: response.prevKv ? toKeyValue(response.prevKv) : undefined,
   };
 }
 
 export function rangeResult(response: etcdserverpb.RangeResponse.$Properties): RangeResult {
   return {
     ...headerFields(response),
-    keyValues: (response.kvs ?? []).map(keyValueOf),
+    keyValues: (response.kvs ?? []).map(toKeyValue),
     count: toNumber(response.count),
     more: response.more ?? false,
   };
@@ -155,7 +155,7 @@ export function deleteResult(response: etcdserverpb.DeleteRangeResponse.$Propert
   return {
     ...headerFields(response),
     deleted: toNumber(response.deleted),
-    previous: (response.prevKvs ?? []).map(keyValueOf),
+    previous: (response.prevKvs ?? []).map(toKeyValue),
   };
 }
 
@@ -227,7 +227,7 @@ export function leaseTimeToLive(
     id: signedId(response.ID ?? 0),
     remainingSeconds: toNumber(response.TTL),
     grantedSeconds,
-    keys: (response.keys ?? []).map((key) => copyOf(key)),
+    keys: (response.keys ?? []).map((key) => copyBytes(key)),
   });
 }
 
@@ -243,10 +243,10 @@ function operationResult(response: etcdserverpb.ResponseOp.$Properties): Operati
 }
 
 /** Decodes a key-value and copies its bytes. */
-export function keyValueOf(kv: mvccpb.KeyValue.$Properties): KeyValue {
+export function toKeyValue(kv: mvccpb.KeyValue.$Properties): KeyValue {
   return new KeyValue({
-    key: copyOf(kv.key ?? EMPTY_BYTES),
-    value: copyOf(kv.value ?? EMPTY_BYTES),
+    key: copyBytes(kv.key ?? EMPTY_BYTES),
+    value: copyBytes(kv.value ?? EMPTY_BYTES),
     createRevision: toNumber(kv.createRevision),
     modRevision: toNumber(kv.modRevision),
     version: toNumber(kv.version),
@@ -264,7 +264,7 @@ function headerFields(response: MessageWithHeader): { readonly revision: number;
 }
 
 /** Reads only the header of a response. All messages have it in the same place. */
-export function headerOf(response: Uint8Array): ResponseHeader {
+export function decodeHeader(response: Uint8Array): ResponseHeader {
   return responseHeader(decodeMessage("header", etcdserverpb.LeaseRevokeResponse, response));
 }
 

@@ -252,7 +252,7 @@ describe("a new watch", () => {
       const client = bench.client("client");
       await bench.settled(client.put("k", "before"));
       let left = losses;
-      bench.cluster.fanout.refusalOf = () => (left-- > 0 ? "not yet" : undefined);
+      bench.cluster.fanout.authErrorFor = () => (left-- > 0 ? "not yet" : undefined);
       const watch = client.watch("k");
       await bench.settled(client.put("k", "after"));
       expect((await bench.settled(watch.next())).value?.keyValue.text).toBe("after");
@@ -275,7 +275,7 @@ describe("a new watch", () => {
 
   it("fails with a refusal that lasts", async () => {
     const bench = new RecipeBench();
-    bench.cluster.fanout.refusalOf = () => "never";
+    bench.cluster.fanout.authErrorFor = () => "never";
     await expect(bench.settled(bench.client("client").watch("k").next())).rejects.toThrow("never");
   });
 });

@@ -7,10 +7,10 @@ import { handleEach, type Traced } from "../calls/traces";
 import type { Bytes } from "../values/bytes";
 import { isTemporary, repeat, type RepeatOptions } from "../calls/repeat";
 import { invalidArgument, QuorateError } from "../errors";
-import { rangeOf, type KeyRange } from "../values/key-range";
+import { toKeyRange, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { KeySpace } from "../kv/key-space";
-import { keyValueOf } from "../values/results";
+import { toKeyValue } from "../values/results";
 import { newWatchConnection, NO_STREAM, type WatchPorts } from "./new-watch-connection";
 import type { StartingWatch } from "./starting-watches";
 import { JsonError } from "../json";
@@ -215,7 +215,7 @@ export class Watch
     if (store === undefined || next <= (store.last?.revision ?? 1) + 1) return;
     const shouldRetry = (error: unknown): boolean => !this.isEnded && !this.#hasEvents && isTemporary(error);
     // The watch itself reports an outage.
-    const retryOptions: RepeatOptions = { clock, after: shouldRetry, forMs: Number.MAX_SAFE_INTEGER };
+    const retryOptions: RepeatOptions = { clock, after: shouldRetry, retryForMs: Number.MAX_SAFE_INTEGER };
     const revision = await repeat(() => store.revision(), retryOptions).catch(() => Infinity);
     if (next <= revision + 1) return;
     const message = `Cannot watch from revision ${next}: it is a future revision, and the store is at ${revision}. Read the keys, and watch from the revision of that read plus one`;
@@ -304,21 +304,21 @@ function watchRequest(ranges: WatchedRanges, options: WatchOptions): WatchReques
   if (list.length === 0)
     throw invalidArgument("Cannot watch an empty list of ranges: it would never deliver");
   const next = (options.fromRevision ?? 0) as Revision;
-  return { ranges: list.map(rangeOf), next };
+  return { ranges: list.map(toKeyRange), next };
 }
 
 export function watchEvent(bytes: Uint8Array, keys: KeySpace): WatchEvent {
-  return eventOf(keys.answer(decodeMessage("Event", mvccpb.Event, bytes)));
+  return toWatchEvent(keys.answer(decodeMessage("Event", mvccpb.Event, bytes)));
 }
 
-export function eventOf({ type, kv, prevKv }: mvccpb.Event.$Properties): WatchEvent {
-  const keyValue = keyValueOf(kv ?? { key: EMPTY_BYTES });
+export function toWatchEvent({ type, kv, prevKv }: mvccpb.Event.$Properties): WatchEvent {
+  const keyValue = toKeyValue(kv ?? { key: EMPTY_BYTES });
   return {
     type: type === mvccpb.Event.EventType.DELETE ? "delete" : "put",
     revision: keyValue.modRevision,
     resumeRevision: keyValue.modRevision,
     keyValue,
     isNew: keyValue.createRevision === keyValue.modRevision,
-    previous: prevKv == null ? undefined : keyValueOf(prevKv),
+    previous: prevKv == null ? undefined : toKeyValue(prevKv),
   };
 }

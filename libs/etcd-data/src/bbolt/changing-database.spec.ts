@@ -1,9 +1,9 @@
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { writtenDatabase } from "../../testing/written-database";
-import { readAtOf } from "../file/read-at";
+import { readFromMemory } from "../file/read-at";
 import { ChangingDatabase } from "./changing-database";
 import { DatabaseReader } from "./database-reader";
 import { metaPage, readMeta } from "./meta-page";
@@ -17,21 +17,21 @@ function fileOf(value: string, transaction: number): Uint8Array {
   const file = writtenDatabase({
     b: Array.from({ length: ROWS }, (_, at) => [keyOf(at), utf8(value)] as const),
   });
-  const meta = readMeta(readAtOf(file));
+  const meta = readMeta(readFromMemory(file));
   file.set(metaPage(1, { ...meta, transaction }), meta.pageBytes);
   return file;
 }
 
 describe("a bucket", () => {
-  const bucket = new DatabaseReader({ readAt: readAtOf(fileOf("v", 5)) }).bucket(NAME)!;
+  const bucket = new DatabaseReader({ readAt: readFromMemory(fileOf("v", 5)) }).bucket(NAME)!;
 
   it("is read from any key on, whether it exists or not", () => {
     for (let at = 0; at < ROWS; at += 0.5) {
       const [row] = bucket.rows(keyOf(at));
-      expect(row && textOf(row.key)).toBe(at > ROWS - 1 ? undefined : textOf(keyOf(Math.ceil(at))));
+      expect(row && decodeUtf8(row.key)).toBe(at > ROWS - 1 ? undefined : decodeUtf8(keyOf(Math.ceil(at))));
     }
     expect([...bucket.rows(keyOf(700))]).toHaveLength(ROWS - 700);
-    expect(textOf(bucket.lastKey()!)).toBe(textOf(keyOf(ROWS - 1)));
+    expect(decodeUtf8(bucket.lastKey()!)).toBe(decodeUtf8(keyOf(ROWS - 1)));
     expect([bucket.fractionBefore(utf8("a")), bucket.fractionBefore(utf8("z"))]).toEqual([0, 1]);
   });
 });
@@ -51,7 +51,7 @@ describe("a database that changes while it is read", () => {
       attempts.push(values);
       for (const { value } of reader.bucket(NAME)!.rows()) {
         if (attempts.length === 1 && values.size === 0) change();
-        values.add(textOf(value));
+        values.add(decodeUtf8(value));
       }
     };
     database.read(readAll);

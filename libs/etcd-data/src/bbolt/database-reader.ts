@@ -2,7 +2,7 @@ import { compareBytes, equalBytes } from "@quorate/base";
 import { CorruptDatabaseError } from "../file/errors";
 import { readMeta, type Meta } from "./meta-page";
 import { Page } from "./page";
-import { BUCKET_FLAG, BUCKET_HEADER_BYTES, PAGE_HEADER_BYTES, readUint64LE, viewOf } from "./page-layout";
+import { BUCKET_FLAG, BUCKET_HEADER_BYTES, PAGE_HEADER_BYTES, readUint64LE, toDataView } from "./page-layout";
 import type { ReadAt } from "../file/read-at";
 
 export interface DatabaseReaderOptions {
@@ -53,7 +53,7 @@ export class DatabaseReader {
   }
 
   /** Reads all rows of a small bucket; none if there is no such bucket. */
-  rowsOf(name: Uint8Array): Row[] {
+  readAllRows(name: Uint8Array): Row[] {
     return [...(this.bucket(name)?.rows() ?? [])];
   }
 }
@@ -178,7 +178,7 @@ function findChildIndex(branch: Page, key: Uint8Array): number {
 }
 
 function openBucket(pages: PageReader, value: Uint8Array): BucketReader {
-  const root = value.length < BUCKET_HEADER_BYTES ? undefined : readUint64LE(viewOf(value), 0);
+  const root = value.length < BUCKET_HEADER_BYTES ? undefined : readUint64LE(toDataView(value), 0);
   if (root === undefined) throw new CorruptDatabaseError("a bucket", "its root page number is invalid");
   if (root !== 0) return new BucketReader({ pages, root });
   return new BucketReader({
@@ -214,7 +214,7 @@ class PageReader {
     const offset = id * meta.pageBytes;
     const firstPage = readAt(offset, meta.pageBytes);
     if (firstPage.length < PAGE_HEADER_BYTES) throw new CorruptDatabaseError(location, "the file ends before it");
-    const header = viewOf(firstPage);
+    const header = toDataView(firstPage);
     if (readUint64LE(header, 0) !== id)
       throw new CorruptDatabaseError(location, "it contains the number of another page");
     const totalBytes = (1 + header.getUint32(12, true)) * meta.pageBytes;

@@ -1,11 +1,11 @@
-import { binaryString, bytesOfBinaryString, invariant } from "@quorate/base";
+import { binaryString, binaryStringToBytes, invariant } from "@quorate/base";
 import { metaPage } from "./meta-page";
 import {
   BUCKET_FLAG,
   BUCKET_HEADER_BYTES,
   PAGE_HEADER_BYTES,
   PageFlag,
-  viewOf,
+  toDataView,
   writeUint64LE,
 } from "./page-layout";
 import { TreeWriter } from "./tree-writer";
@@ -79,7 +79,7 @@ export class DatabaseWriter {
     const tree = this.#createTreeWriter();
     const names = [...this.#roots.keys()].sort((a, b) => (a < b ? -1 : 1));
     for (const name of names)
-      tree.put(bytesOfBinaryString(name), bucketValue(this.#roots.get(name)), BUCKET_FLAG);
+      tree.put(binaryStringToBytes(name), bucketValue(this.#roots.get(name)), BUCKET_FLAG);
     return tree.end() ?? this.#append(emptyPage(PageFlag.LEAF, this.#pageBytes));
   }
 
@@ -89,7 +89,7 @@ export class DatabaseWriter {
 
   #append(page: Uint8Array): number {
     const id = this.#nextPage;
-    writeUint64LE(viewOf(page), 0, id);
+    writeUint64LE(toDataView(page), 0, id);
     this.#nextPage += page.length / this.#pageBytes;
     this.dependencies.write(id * this.#pageBytes, page);
     return id;
@@ -98,14 +98,14 @@ export class DatabaseWriter {
 
 function emptyPage(flags: number, bytes: number): Uint8Array {
   const page = new Uint8Array(bytes);
-  viewOf(page).setUint16(8, flags, true);
+  toDataView(page).setUint16(8, flags, true);
   return page;
 }
 
 /** Encodes the value that points to a bucket's root page. An empty bucket is stored inline, as in bbolt. */
 function bucketValue(root: number | undefined): Uint8Array {
   const value = new Uint8Array(BUCKET_HEADER_BYTES + (root === undefined ? PAGE_HEADER_BYTES : 0));
-  const view = viewOf(value);
+  const view = toDataView(value);
   if (root === undefined) view.setUint16(BUCKET_HEADER_BYTES + 8, PageFlag.LEAF, true);
   else writeUint64LE(view, 0, root);
   return value;

@@ -9,7 +9,7 @@ import {
   PageFlag,
   readUint64LE,
   VERSION,
-  viewOf,
+  toDataView,
   writeUint64LE,
 } from "./page-layout";
 import type { ReadAt } from "../file/read-at";
@@ -28,11 +28,11 @@ const CHECKSUM_OFFSET = META_BYTES - 8;
 
 export function metaPage(page: number, meta: Meta): Uint8Array {
   const bytes = new Uint8Array(meta.pageBytes);
-  const header = viewOf(bytes);
+  const header = toDataView(bytes);
   writeUint64LE(header, 0, page);
   header.setUint16(8, PageFlag.META, true);
   const body = bytes.subarray(PAGE_HEADER_BYTES, PAGE_HEADER_BYTES + META_BYTES);
-  const view = viewOf(body);
+  const view = toDataView(body);
   view.setUint32(0, MAGIC, true);
   view.setUint32(4, VERSION, true);
   view.setUint32(8, meta.pageBytes, true);
@@ -69,7 +69,7 @@ export function readMeta(readAt: ReadAt): Meta {
 export function isDatabase(readAt: ReadAt): boolean {
   for (let offset = 0; offset <= PAGE_BYTES_MAX; offset = Math.max(PAGE_BYTES_MIN, offset * 2)) {
     const bytes = readAt(offset + PAGE_HEADER_BYTES, 4);
-    if (bytes.length === 4 && viewOf(bytes).getUint32(0, true) === MAGIC) return true;
+    if (bytes.length === 4 && toDataView(bytes).getUint32(0, true) === MAGIC) return true;
   }
   return false;
 }
@@ -77,7 +77,7 @@ export function isDatabase(readAt: ReadAt): boolean {
 function tryReadMeta(readAt: ReadAt, offset: number): Meta | undefined {
   const bytes = readAt(offset + PAGE_HEADER_BYTES, META_BYTES);
   if (bytes.length < META_BYTES) return undefined;
-  const view = viewOf(bytes);
+  const view = toDataView(bytes);
   if (view.getUint32(0, true) !== MAGIC || view.getUint32(4, true) !== VERSION) return undefined;
   if (view.getBigUint64(CHECKSUM_OFFSET, true) !== fnv64a(bytes.subarray(0, CHECKSUM_OFFSET))) return undefined;
   const pageBytes = view.getUint32(8, true);

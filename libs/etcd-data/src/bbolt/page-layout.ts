@@ -38,7 +38,7 @@ export function writeUint64LE(view: DataView, offset: number, value: number): vo
   view.setUint32(offset + 4, Math.floor(value / 0x1_0000_0000), true);
 }
 
-export function viewOf(bytes: Uint8Array): DataView {
+export function toDataView(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 

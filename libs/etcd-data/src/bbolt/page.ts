@@ -1,5 +1,5 @@
 import { CorruptDatabaseError } from "../file/errors";
-import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag, readUint64LE, viewOf } from "./page-layout";
+import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag, readUint64LE, toDataView } from "./page-layout";
 
 /** An element of a leaf page: a row or a bucket. Key and value are views into the page. */
 export interface LeafElement {
@@ -29,7 +29,7 @@ export class Page {
     private readonly where: string,
   ) {
     if (bytes.length < PAGE_HEADER_BYTES) throw this.#corruptionError("it is too small for a page");
-    this.#view = viewOf(bytes);
+    this.#view = toDataView(bytes);
     const flags = this.#view.getUint16(8, true);
     if (flags !== PageFlag.BRANCH && flags !== PageFlag.LEAF)
       throw this.#corruptionError(`it is neither branch nor leaf (flags ${flags})`);

@@ -1,5 +1,5 @@
-import { compareBytes, copyOf, EMPTY_BYTES, invariant } from "@quorate/base";
-import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag, viewOf, writeUint64LE } from "./page-layout";
+import { compareBytes, copyBytes, EMPTY_BYTES, invariant } from "@quorate/base";
+import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag, toDataView, writeUint64LE } from "./page-layout";
 
 /** Receives the pages and numbers them in order. */
 export interface PageSink {
@@ -95,7 +95,7 @@ export class TreeWriter {
     const level = this.#levels[height]!;
     level.pages += 1;
     const child = sink.append(encodePage(elements, height === 0, sink.pageBytes));
-    return { child, key: copyOf(elements[0]!.key) };
+    return { child, key: copyBytes(elements[0]!.key) };
   }
 }
 
@@ -107,7 +107,7 @@ function encodePage(elements: readonly Element[], isLeaf: boolean, pageBytes: nu
   const usedBytes = elements.reduce((sum, element) => sum + elementSize(element), PAGE_HEADER_BYTES);
   const pages = Math.ceil(usedBytes / pageBytes);
   const page = new Uint8Array(pages * pageBytes);
-  const view = viewOf(page);
+  const view = toDataView(page);
   view.setUint16(8, isLeaf ? PageFlag.LEAF : PageFlag.BRANCH, true);
   view.setUint16(10, elements.length, true);
   view.setUint32(12, pages - 1, true);

@@ -5,6 +5,6 @@
 export type ReadAt = (offset: number, length: number) => Uint8Array;
 
 /** Reads from a file that is completely in memory. */
-export function readAtOf(file: Uint8Array): ReadAt {
+export function readFromMemory(file: Uint8Array): ReadAt {
   return (offset, length) => file.subarray(offset, offset + length);
 }

@@ -1,4 +1,4 @@
-import { copyOf, EMPTY_BYTES, hexId, parseHexId } from "@quorate/base";
+import { copyBytes, EMPTY_BYTES, hexId, parseHexId } from "@quorate/base";
 import { DecodeError } from "@quorate/protocol";
 import { CorruptLogError } from "../file/errors";
 import { logRecords, type LogRecord } from "./log-file";
@@ -317,18 +317,18 @@ function toLocatedEntry(record: LogRecord, file: number): LocatedEntry {
   const { frame, checksum } = record;
   const content = decodeContent(entry, record, file);
   const isOutline = content !== NO_OP_CONTENT && content.kind !== "change";
-  return { term, index, content, file, frame, checksum, record: isOutline ? copyOf(record.data) : undefined };
+  return { term, index, content, file, frame, checksum, record: isOutline ? copyBytes(record.data) : undefined };
 }
 
 function decodeContent(entry: EtcdEntry, record: LogRecord, file: number): LoggedEntry["content"] {
   const { data } = entry;
   if (entry.kind === "configuration") {
     const change = decodeConfigurationChange(entry);
-    return { kind: "configuration", change: { ...change, context: copyOf(change.context) } };
+    return { kind: "configuration", change: { ...change, context: copyBytes(change.context) } };
   }
   const request = decodeLoggedRequest(data);
   if (request.kind === "nothing") return NO_OP_CONTENT;
-  if (request.kind === "member-attributes") return { kind: "attributes", data: copyOf(request.data) };
+  if (request.kind === "member-attributes") return { kind: "attributes", data: copyBytes(request.data) };
   if (!("data" in request)) return { kind: "other", request };
   const offset = record.offset + (data.byteOffset - record.data.byteOffset);
   return { kind: "change", location: { file, offset, length: data.length } };

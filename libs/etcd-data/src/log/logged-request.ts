@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { Reader } from "protobufjs/minimal";
 import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/protocol";
 import { etcdlog } from "../../gen/log";
@@ -79,7 +79,7 @@ export function decodeLoggedRequest(data: Uint8Array): LoggedRequest {
   );
   // A decoded message has own properties only for the fields that were present in the bytes.
   const field = Object.keys(request).find((name) => name !== "id" && name !== "header");
-  if (field === "v2") return decodeV2Request(V2_METHODS.includes(textOf(request.v2)) ? data : request.v2);
+  if (field === "v2") return decodeV2Request(V2_METHODS.includes(decodeUtf8(request.v2)) ? data : request.v2);
   if (field === "memberAttributes") return { kind: "member-attributes", data: request.memberAttributes };
   if (field !== undefined && isChange(field)) return { kind: CHANGE_KINDS[field], data: request[field] };
   const unknown = field === undefined ? request.$unknowns?.[0] : undefined;

@@ -29,7 +29,7 @@ const CONFIGURATION_CHANGE_KINDS = ["add-voter", "remove", "update", "add-learne
 export function decodeEntry(bytes: Uint8Array): EtcdEntry {
   const entry = decodeMessage("Entry", etcdlog.Entry, bytes);
   const { type, data } = entry;
-  const { term, index } = entryIdOf(entry);
+  const { term, index } = toEntryId(entry);
   if (type >= ENTRY_CONFIGURATION_V2) throw new UnknownEntryError(index);
   return { term, index, kind: type === 0 ? "normal" : "configuration", data };
 }
@@ -85,9 +85,9 @@ export function decodeLogMetadata(bytes: Uint8Array): {
  * @throws {DecodeError}
  */
 export function decodeSnapshotRecord(bytes: Uint8Array): EtcdEntryId {
-  return entryIdOf(decodeMessage("Snapshot", etcdlog.SnapshotRecord, bytes));
+  return toEntryId(decodeMessage("Snapshot", etcdlog.SnapshotRecord, bytes));
 }
 
-export function entryIdOf({ term, index }: etcdlog.SnapshotRecord.$Properties): EtcdEntryId {
+export function toEntryId({ term, index }: etcdlog.SnapshotRecord.$Properties): EtcdEntryId {
   return { term: saturatingNumber(term ?? 0), index: saturatingNumber(index ?? 0) };
 }

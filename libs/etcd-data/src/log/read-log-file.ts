@@ -1,4 +1,4 @@
-import { viewOf } from "../bbolt/page-layout";
+import { toDataView } from "../bbolt/page-layout";
 import { InputFile } from "../file/input-file";
 import { frameEnd, LENGTH_BYTES } from "./log-file";
 
@@ -9,7 +9,7 @@ export function readLogFile(path: string, offset: number): Uint8Array {
   using file = new InputFile(path);
   // The buffer has the size of the whole file, but the operating system commits only the pages that are written.
   const bytes = new Uint8Array(Math.max(file.size - offset, 0));
-  const view = viewOf(bytes);
+  const view = toDataView(bytes);
   let bytesRead = 0;
   for (let frameOffset: number | undefined = 0; frameOffset !== undefined; frameOffset = frameEnd(view, frameOffset)) {
     if (frameOffset + LENGTH_BYTES > bytesRead)

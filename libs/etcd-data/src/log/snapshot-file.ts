@@ -2,7 +2,7 @@ import { crc32c } from "@quorate/base";
 import { DecodeError, decodeMessage, unsignedId } from "@quorate/protocol";
 import { etcdlog } from "../../gen/log";
 import { CorruptLogError } from "../file/errors";
-import { entryIdOf, type EtcdEntryId } from "./raft-messages";
+import { toEntryId, type EtcdEntryId } from "./raft-messages";
 
 /** A file `TERM-INDEX.snap` of etcd. It holds the members and the keys of etcd 2 at an index. All other keys are in the database. */
 export interface EtcdSnapshotFile {
@@ -27,7 +27,7 @@ export function decodeSnapshotFile(name: string, file: Uint8Array): EtcdSnapshot
       throw new CorruptLogError(name, "its checksum is wrong");
     const { store, position } = decodeMessage("Snapshot", etcdlog.Snapshot, data);
     const learners = (position?.configuration?.learners ?? []).map((id) => unsignedId(id));
-    return { at: entryIdOf(position ?? {}), store, learners };
+    return { at: toEntryId(position ?? {}), store, learners };
   } catch (error) {
     if (error instanceof DecodeError) throw new CorruptLogError(name, "it is malformed");
     throw error;

@@ -2,7 +2,7 @@ import { binaryString, compareBytes, EMPTY_BYTES, equalBytes } from "@quorate/ba
 import type { DatabaseReader, Row } from "../bbolt/database-reader";
 import { DatabaseWriter, type DatabaseWriterDependencies } from "../bbolt/database-writer";
 import { bigEndian, configurationValue, memberRows } from "../rows/cluster-rows";
-import { revisionsOf } from "../rows/etcd-rows";
+import { readEtcdRevisions } from "../rows/etcd-rows";
 import { EtcdBucket, EtcdMeta } from "../rows/etcd-schema";
 import { revisionKey } from "../rows/revision-key";
 import { restoredPosition, type RestoredCluster } from "./first-log";
@@ -28,11 +28,11 @@ export function writeRestoredDatabase(
     writer.beginBucket(name);
     for (const rows of parts) for (const { key, value } of rows) writer.put(key, value);
   };
-  const main = revisionsOf(reader).revision + request.revisionBump;
+  const main = readEtcdRevisions(reader).revision + request.revisionBump;
   const bumpedRevisionKeys = request.revisionBump > 0 ? [revisionKey({ main, sub: 0, isTombstone: false })] : [];
   const { index, term } = restoredPosition(request);
   const meta = [
-    ...reader.rowsOf(META),
+    ...reader.readAllRows(META),
     { key: EtcdMeta.CONSISTENT_INDEX, value: bigEndian(index) },
     { key: EtcdMeta.TERM, value: bigEndian(term) },
     { key: EtcdMeta.CONF_STATE, value: configurationValue(request.members.map(({ id }) => id)) },

@@ -3,11 +3,11 @@ import { mvccpb } from "@quorate/protocol";
 import { writtenDatabase } from "../../testing/written-database";
 import { DatabaseReader } from "../bbolt/database-reader";
 import { metaPage } from "../bbolt/meta-page";
-import { readAtOf } from "../file/read-at";
+import { readFromMemory } from "../file/read-at";
 import { revisionKey } from "../rows/revision-key";
-import { createStaleMarker, stalenessOf, type Staleness } from "./stale-mark";
+import { createStaleMarker, detectStaleness, type Staleness } from "./stale-mark";
 
-const readerOf = (file: Uint8Array): DatabaseReader => new DatabaseReader({ readAt: readAtOf(file) });
+const readerOf = (file: Uint8Array): DatabaseReader => new DatabaseReader({ readAt: readFromMemory(file) });
 
 /** Each key gets the next revision. An empty one stands for `--bump-revision`. */
 function databaseOf(keys: readonly string[], commits = 0): Uint8Array {
@@ -34,10 +34,10 @@ describe("the mark of a database that was taken over", () => {
     ["same-keys", "a restore with --bump-revision", databaseOf(["a", "b", ""], 3)],
     [undefined, "a write of etcd", databaseOf(["a", "b", "c"], 3)],
   ])("says %s after %s", (expected, _event, database) => {
-    expect(stalenessOf(readerOf(database), readAtOf(database))).toBeUndefined();
+    expect(detectStaleness(readerOf(database), readFromMemory(database))).toBeUndefined();
     const file = new Uint8Array(offset + bytes.length);
     file.set(database);
     file.set(bytes, offset);
-    expect(stalenessOf(readerOf(file), readAtOf(file))).toBe(expected);
+    expect(detectStaleness(readerOf(file), readFromMemory(file))).toBe(expected);
   });
 });

@@ -8,7 +8,7 @@
 import { equalBytes, readUint64, utf8, writeUint64 } from "@quorate/base";
 import type { DatabaseReader } from "../bbolt/database-reader";
 import type { ReadAt } from "../file/read-at";
-import { EtcdHistory, revisionsOf } from "../rows/etcd-rows";
+import { EtcdHistory, readEtcdRevisions } from "../rows/etcd-rows";
 
 const MARKER_TEXT = utf8("Quorate has taken over this database. It lacks all writes since.");
 const MEBIBYTE = 1024 * 1024;
@@ -31,7 +31,7 @@ export function createStaleMarker(reader: DatabaseReader): {
   const bytes = new Uint8Array(MARKER_BYTES);
   bytes.set(MARKER_TEXT);
   writeUint64(bytes, MARKER_TEXT.length, reader.meta.transaction);
-  writeUint64(bytes, MARKER_TEXT.length + 8, revisionsOf(reader).revision);
+  writeUint64(bytes, MARKER_TEXT.length + 8, readEtcdRevisions(reader).revision);
   return { offset: firstFreeOffset(reader) + MEBIBYTE, bytes };
 }
 
@@ -41,7 +41,7 @@ export function createStaleMarker(reader: DatabaseReader): {
  * @returns `undefined` if there is no marker, or if etcd has changed keys since.
  * @throws {DamagedDatabaseError}
  */
-export function stalenessOf(reader: DatabaseReader, readAt: ReadAt): Staleness | undefined {
+export function detectStaleness(reader: DatabaseReader, readAt: ReadAt): Staleness | undefined {
   // The higher offset is tried first, because the lower one may have the marker of an earlier takeover.
   const marker = [MEBIBYTE, 0]
     .map((gap) => readAt(firstFreeOffset(reader) + gap, MARKER_TEXT.length + 16))

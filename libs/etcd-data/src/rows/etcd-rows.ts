@@ -1,11 +1,11 @@
-import { binaryString, copyOf, equalBytes, textOf } from "@quorate/base";
+import { binaryString, copyBytes, equalBytes, decodeUtf8 } from "@quorate/base";
 import { decodeMessage, mvccpb } from "@quorate/protocol";
 import { EtcdBucket, EtcdMeta, QUOTA_BUCKET } from "./etcd-schema";
 import type { BucketReader, DatabaseReader, Row } from "../bbolt/database-reader";
 import type { QuotaDefinition } from "@quorate/state-machine";
 import { type EtcdAuthRows, decodeQuotaCommand } from "@quorate/wire";
 import { type EtcdLease, decodeLeaseRow } from "./lease-row";
-import { type EtcdRevision, revisionKey, revisionOfKey } from "./revision-key";
+import { type EtcdRevision, revisionKey, parseRevisionKey } from "./revision-key";
 import { CorruptDatabaseError } from "../file/errors";
 
 /**
@@ -15,7 +15,7 @@ import { CorruptDatabaseError } from "../file/errors";
  */
 export function etcdAuthRows(reader: DatabaseReader): EtcdAuthRows {
   const copyRows = (bucket: Uint8Array): EtcdAuthRows["auth"] =>
-    reader.rowsOf(bucket).map(({ key, value }) => ({ key: copyOf(key), value: copyOf(value) }));
+    reader.readAllRows(bucket).map(({ key, value }) => ({ key: copyBytes(key), value: copyBytes(value) }));
   return {
     auth: copyRows(EtcdBucket.AUTH),
     users: copyRows(EtcdBucket.AUTH_USERS),
@@ -28,15 +28,15 @@ export function etcdAuthRows(reader: DatabaseReader): EtcdAuthRows {
  *
  * @throws {DamagedDatabaseError | DecodeError}
  */
-export function quotasIn(reader: DatabaseReader): QuotaDefinition[] {
-  return reader.rowsOf(QUOTA_BUCKET).flatMap(({ value }) => {
-    const command = decodeQuotaCommand(copyOf(value));
+export function readSnapshotQuotas(reader: DatabaseReader): QuotaDefinition[] {
+  return reader.readAllRows(QUOTA_BUCKET).flatMap(({ value }) => {
+    const command = decodeQuotaCommand(copyBytes(value));
     return command.action === "set" ? [command] : [];
   });
 }
 
 export function etcdLeases(reader: DatabaseReader): EtcdLease[] {
-  return reader.rowsOf(EtcdBucket.LEASE).map(({ value }) => decodeLeaseRow(value));
+  return reader.readAllRows(EtcdBucket.LEASE).map(({ value }) => decodeLeaseRow(value));
 }
 
 /**
@@ -45,7 +45,7 @@ export function etcdLeases(reader: DatabaseReader): EtcdLease[] {
  * @throws {DamagedDatabaseError}
  */
 export function etcdMemberIds(reader: DatabaseReader): string[] {
-  return reader.rowsOf(EtcdBucket.MEMBERS).map(({ key }) => textOf(key));
+  return reader.readAllRows(EtcdBucket.MEMBERS).map(({ key }) => decodeUtf8(key));
 }
 
 /**
@@ -62,14 +62,14 @@ export function etcdChanges(reader: DatabaseReader): Generator<EtcdChange> {
  *
  * @throws {DamagedDatabaseError} This is not a database of etcd.
  */
-export function revisionsOf(reader: DatabaseReader): {
+export function readEtcdRevisions(reader: DatabaseReader): {
   readonly revision: number;
   readonly compactRevision: number;
 } {
   const row = reader
-    .rowsOf(EtcdBucket.META)
+    .readAllRows(EtcdBucket.META)
     .find(({ key }) => equalBytes(key, EtcdMeta.SCHEDULED_COMPACTION));
-  const compactRevision = (row && revisionOfKey(row.value)?.main) ?? -1;
+  const compactRevision = (row && parseRevisionKey(row.value)?.main) ?? -1;
   // A compaction may have deleted the last change.
   return { revision: Math.max(new EtcdHistory(reader).lastRevision(), compactRevision), compactRevision };
 }
@@ -138,7 +138,7 @@ export class EtcdHistory {
 }
 
 function parseRevisionOrThrow(key: Uint8Array): EtcdRevision {
-  const revision = revisionOfKey(key);
+  const revision = parseRevisionKey(key);
   if (revision === undefined)
     throw new CorruptDatabaseError("bucket key", "one of its keys is not a revision");
   return revision;

@@ -1,15 +1,15 @@
-import { hexOf } from "@quorate/base";
+import { bytesToHex } from "@quorate/base";
 import { CorruptDatabaseError } from "../file/errors";
 import { hasSnapshotDigest } from "./etcd-schema";
 import { decodeLeaseRow, encodeLeaseRow, leaseKey } from "./lease-row";
-import { revisionKey, revisionOfKey } from "./revision-key";
+import { revisionKey, parseRevisionKey } from "./revision-key";
 
 describe("revision keys", () => {
   it("equal those of etcd", () => {
-    expect(hexOf(revisionKey({ main: 258, sub: 1, isTombstone: false }))).toBe(
+    expect(bytesToHex(revisionKey({ main: 258, sub: 1, isTombstone: false }))).toBe(
       "0000000000000102" + "5f" + "0000000000000001",
     );
-    expect(hexOf(revisionKey({ main: 2, sub: 0, isTombstone: true }))).toBe(
+    expect(bytesToHex(revisionKey({ main: 2, sub: 0, isTombstone: true }))).toBe(
       "0000000000000002" + "5f" + "0000000000000000" + "74",
     );
   });
@@ -18,14 +18,14 @@ describe("revision keys", () => {
     { main: 1, sub: 0, isTombstone: false },
     { main: Number.MAX_SAFE_INTEGER, sub: 127, isTombstone: true },
   ])("are decoded as they were encoded: %o", (revision) => {
-    expect(revisionOfKey(revisionKey(revision))).toEqual(revision);
+    expect(parseRevisionKey(revisionKey(revision))).toEqual(revision);
   });
 
   it("are distinguished from other keys", () => {
-    expect(revisionOfKey(new Uint8Array(16))).toBeUndefined();
-    expect(revisionOfKey(new Uint8Array(17))).toBeUndefined();
+    expect(parseRevisionKey(new Uint8Array(16))).toBeUndefined();
+    expect(parseRevisionKey(new Uint8Array(17))).toBeUndefined();
     expect(
-      revisionOfKey(revisionKey({ main: 1, sub: 2, isTombstone: false }).fill(255, 0, 8)),
+      parseRevisionKey(revisionKey({ main: 1, sub: 2, isTombstone: false }).fill(255, 0, 8)),
     ).toBeUndefined();
   });
 });
@@ -47,7 +47,7 @@ describe("leases", () => {
   });
 
   it("have their ids as keys, including negative ones", () => {
-    expect(hexOf(leaseKey(-2n))).toBe("fffffffffffffffe");
+    expect(bytesToHex(leaseKey(-2n))).toBe("fffffffffffffffe");
   });
 });
 

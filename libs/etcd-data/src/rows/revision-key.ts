@@ -25,7 +25,7 @@ export function revisionKey({ main, sub, isTombstone }: EtcdRevision): Uint8Arra
 }
 
 /** Decodes a key of the bucket `key`. Returns `undefined` if it has another format. */
-export function revisionOfKey(key: Uint8Array): EtcdRevision | undefined {
+export function parseRevisionKey(key: Uint8Array): EtcdRevision | undefined {
   const isTombstone = key.length === REVISION_BYTES + 1 && key[REVISION_BYTES] === TOMBSTONE;
   if ((key.length !== REVISION_BYTES && !isTombstone) || key[8] !== SEPARATOR) return undefined;
   const main = readUint64(key, 0);

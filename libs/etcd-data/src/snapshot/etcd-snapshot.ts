@@ -1,4 +1,4 @@
-import { assertNever, copyOf } from "@quorate/base";
+import { assertNever, copyBytes } from "@quorate/base";
 import { DatabaseWriter } from "../bbolt/database-writer";
 import { bigEndian, configurationValue, memberRows } from "../rows/cluster-rows";
 import { encodeLeaseRow, leaseKey } from "../rows/lease-row";
@@ -6,8 +6,8 @@ import { EtcdBucket, EtcdMeta, QUOTA_BUCKET } from "../rows/etcd-schema";
 import { revisionKey } from "../rows/revision-key";
 import {
   changesAfter,
-  KeptInHistory,
-  keptInLatest,
+  RetainedHistoryFilter,
+  retainedLatestVersion,
   storedChange,
   valueBefore,
   type Revision,
@@ -15,7 +15,7 @@ import {
 } from "@quorate/mvcc";
 import {
   isExportedColumn,
-  leaseInRow,
+  tryDecodeLeaseRow,
   STATE_COLUMNS,
   StateMachine,
   storedQuotas,
@@ -47,7 +47,7 @@ export class EtcdSnapshot implements AsyncDisposable {
   readonly #writer: DatabaseWriter;
   readonly #retainedVersions: KeptVersions;
   readonly #meta = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
-  readonly #historyFilter = new KeptInHistory();
+  readonly #historyFilter = new RetainedHistoryFilter();
   #state: StateMachine | undefined;
   #stage: "meta" | "leases" | "values" | "changes" = "meta";
 
@@ -121,7 +121,7 @@ export class EtcdSnapshot implements AsyncDisposable {
       }
       case "lease": {
         if (this.#stage === "meta") this.#beginLeases();
-        const lease = leaseInRow(key, value);
+        const lease = tryDecodeLeaseRow(key, value);
         if (lease === undefined) return;
         const row = {
           id: lease.id,
@@ -131,7 +131,7 @@ export class EtcdSnapshot implements AsyncDisposable {
         return this.#writer.put(leaseKey(lease.id), encodeLeaseRow(row));
       }
       case "latest":
-        return this.#retain(keptInLatest(key, value, this.#compactRevision()));
+        return this.#retain(retainedLatestVersion(key, value, this.#compactRevision()));
       case "history":
         return this.#historyFilter
           .add(key, value, this.#compactRevision())
@@ -201,7 +201,7 @@ export class EtcdSnapshot implements AsyncDisposable {
     const quotas = storedQuotas(this.#meta);
     if (quotas.length > 0) this.#writer.beginBucket(QUOTA_BUCKET);
     for (const [index, quota] of quotas.entries())
-      this.#writer.put(bigEndian(index), copyOf(encodeQuotaCommand({ action: "set", ...quota })));
+      this.#writer.put(bigEndian(index), copyBytes(encodeQuotaCommand({ action: "set", ...quota })));
   }
 
   #compactRevision(): Revision {

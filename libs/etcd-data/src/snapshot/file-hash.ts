@@ -1,6 +1,6 @@
 import { binaryString, crc32c } from "@quorate/base";
 import type { DatabaseReader } from "../bbolt/database-reader";
-import { EtcdHistory, revisionsOf, type EtcdChange } from "../rows/etcd-rows";
+import { EtcdHistory, readEtcdRevisions, type EtcdChange } from "../rows/etcd-rows";
 import { EtcdBucket } from "../rows/etcd-schema";
 
 /** What `etcdutl hashkv` prints. */
@@ -18,7 +18,7 @@ export interface FileHash {
  * @throws {DamagedDatabaseError | DecodeError}
  */
 export function fileHash(reader: DatabaseReader, upTo: number): FileHash | "compacted" | "future" {
-  const { revision, compactRevision } = revisionsOf(reader);
+  const { revision, compactRevision } = readEtcdRevisions(reader);
   const newest = Math.max(revision, 1);
   const hashRevision = upTo || newest;
   if (hashRevision < compactRevision) return "compacted";

@@ -1,4 +1,4 @@
-import { binaryString, copyOf, EMPTY_BYTES, invariant } from "@quorate/base";
+import { binaryString, copyBytes, EMPTY_BYTES, invariant } from "@quorate/base";
 import { storedChange, UnreadValue, type KeyValue, type StoredVersion } from "@quorate/mvcc";
 import { revisionKey } from "../rows/revision-key";
 import { VersionSorter, type SortedVersion, type VersionSorterOptions } from "./version-sorter";
@@ -40,7 +40,7 @@ export class KeptVersions implements AsyncDisposable {
     const change =
       value instanceof UnreadValue ? EMPTY_BYTES : storedChange({ kind: "put", kv: { ...version, value } });
     // Copied, because a view would keep the whole chunk in memory.
-    this.#sorter.add({ main, key: copyOf(key), value: change });
+    this.#sorter.add({ main, key: copyBytes(key), value: change });
   }
 
   async relieve(): Promise<void> {

@@ -19,7 +19,7 @@ import {
   WINDOW_BYTES,
   WINDOW_BYTES_MAX,
 } from "./frames";
-import { HeaderDecoder, LIST_BYTES_MAX, type HeaderFault, BAD_REQUEST, refusalOf } from "./header-decoder";
+import { HeaderDecoder, LIST_BYTES_MAX, type HeaderFault, BAD_REQUEST, refusalStatus } from "./header-decoder";
 import { encodeHeaders, NO_TABLE } from "./header-encoder";
 import { PSEUDO, Role } from "./header-field";
 import { Output } from "./output";
@@ -408,7 +408,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     if (this.#streams.size >= this.options.streamsMax) return this.#refuseStream(stream);
     this.#streams.set(id, stream);
     const { roles } = this.#decoder;
-    const refusal = refusalOf(headers, roles);
+    const refusal = refusalStatus(headers, roles);
     if (headers === "too-large") this.emit("limit", "header-bytes" satisfies Http2Limit);
     if (refusal === BAD_REQUEST) return this.#refuseMalformed(stream);
     if (typeof headers === "string" || refusal !== undefined)

@@ -115,7 +115,7 @@ const NOT_IMPLEMENTED = 501;
  *
  * @param roles The roles of its fields.
  */
-export function refusalOf(headers: object | HeaderFault, roles: number): number | undefined {
+export function refusalStatus(headers: object | HeaderFault, roles: number): number | undefined {
   if (headers === "too-large") return HEADERS_TOO_LARGE;
   if (typeof headers === "string") return BAD_REQUEST;
   // The fields that a request needs (RFC 9113, sections 8.3.1 and 8.5).

@@ -1,7 +1,7 @@
 import type { Server as HttpServer } from "node:http";
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { systemClock, utf8 } from "@quorate/base";
-import { isEncryptedUrl, tlsOptionsOf, type TlsSettings } from "@quorate/options";
+import { isEncryptedUrl, toTlsOptions, type TlsSettings } from "@quorate/options";
 import { exportMetrics, MetricRegistry, METRICS_CONTENT_TYPE, PROCESS_FILES } from "@quorate/telemetry";
 import { TlsTermination, type TlsDependencies, type TlsOptions } from "@quorate/tls";
 import { registerProcessMetrics } from "./process-metrics";
@@ -24,7 +24,7 @@ export interface PageServerOptions {
 export function pageServerOptions(
   options: TlsSettings & { readonly listenMetricsUrls?: readonly string[] | undefined },
 ): PageServerOptions {
-  return { urls: options.listenMetricsUrls ?? [], tls: tlsOptionsOf(options) };
+  return { urls: options.listenMetricsUrls ?? [], tls: toTlsOptions(options) };
 }
 
 export interface PageServerDependencies {

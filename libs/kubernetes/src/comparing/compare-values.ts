@@ -7,7 +7,7 @@ import { kindSchema } from "../schema/schema";
 import { toDifference, type Difference } from "./difference";
 import { jsonDifferences, type JsonDifference } from "./json-differences";
 import { withoutNoise } from "./noise";
-import { writerOf, type WriterOptions } from "./writer";
+import { findWriter, type WriterOptions } from "./writer";
 
 export interface CompareOptions extends DisplayOptions, WriterOptions {
   /** Also shows changes that count as noise: leases, events, `status`, and bookkeeping such as `managedFields`. */
@@ -77,7 +77,7 @@ function compareObjects(before: JsonObject, after: JsonObject, options: CompareO
       ),
     ),
     noiseCount: all.length - shown.length,
-    writer: mayHaveOtherWriter ? undefined : writerOf(before, after, options),
+    writer: mayHaveOtherWriter ? undefined : findWriter(before, after, options),
     note: all.length === 0 ? "the same object in another encoding" : undefined,
     kind,
   };

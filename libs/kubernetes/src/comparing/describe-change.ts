@@ -1,10 +1,10 @@
 import { printable } from "@quorate/base";
-import { objectOf } from "../decoding/decode-value";
+import { decodeObject } from "../decoding/decode-value";
 import { textAt } from "../json/json";
 import { builtInKindOf, parseRegistryKey, type RegistryKey } from "../schema/registry-key";
 import { compareValues, NO_DIFFERENCES, type CompareOptions, type Comparison } from "./compare-values";
 import { noiseOfKey, type Noise } from "./noise";
-import { writerOf } from "./writer";
+import { findWriter } from "./writer";
 
 /** One write of a key. */
 export interface KeyWrite {
@@ -47,11 +47,11 @@ function compare(
 ): Comparison {
   if (action === "modified" && before !== undefined) return compareValues(key, before, after!, options);
   const value = after ?? before;
-  const object = value && objectOf(value);
+  const object = value && decodeObject(value);
   return {
     ...NO_DIFFERENCES,
     kind: textAt(object, "kind"),
-    writer: action === "created" && object ? writerOf(undefined, object, options) : undefined,
+    writer: action === "created" && object ? findWriter(undefined, object, options) : undefined,
     note: action === "modified" ? "the value before is no longer known" : undefined,
   };
 }

@@ -30,7 +30,7 @@ export interface WriterOptions {
  *
  * @param before The previous version. `undefined` if the write created the object.
  */
-export function writerOf(
+export function findWriter(
   before: JsonObject | undefined,
   after: JsonObject,
   { earliest = 0, spansWrites }: WriterOptions,

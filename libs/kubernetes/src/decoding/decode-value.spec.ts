@@ -2,7 +2,7 @@ import { jsonValue, protobufValue } from "../../testing/encoded-values";
 import { filledObjects } from "../../testing/filled-objects";
 import { listAt, valueAt } from "../json/json";
 import { fieldNumberOf } from "../schema/schema";
-import { decodeValue, objectOf } from "./decode-value";
+import { decodeValue, decodeObject } from "./decode-value";
 
 describe("decodeValue", () => {
   it.each(filledObjects())(
@@ -18,23 +18,23 @@ describe("decodeValue", () => {
   it("leaves out the zero values that Go leaves out, and keeps those of pointers", () => {
     // prettier-ignore
     const value = protobufValue("apps/v1", "Deployment", [[1, [[1, "api"], [2, ""], [7, 0], [8, ""]]], [2, [[1, 0], [7, 0]]]]);
-    expect(objectOf(value)).toMatchObject({ spec: { replicas: 0, selector: null } });
-    expect(valueAt(objectOf(value), "metadata")).toEqual({ name: "api" });
-    expect(valueAt(objectOf(value), "spec", "paused")).toBeUndefined();
+    expect(decodeObject(value)).toMatchObject({ spec: { replicas: 0, selector: null } });
+    expect(valueAt(decodeObject(value), "metadata")).toEqual({ name: "api" });
+    expect(valueAt(decodeObject(value), "spec", "paused")).toBeUndefined();
   });
 
   it("keeps integers exact, in protobuf and in JSON", () => {
     // prettier-ignore
     const value = protobufValue("v1", "ConfigMap", [[1, [[7, 2n ** 63n - 1n], [10, -1]]]]);
     const metadata = { generation: 2n ** 63n - 1n, deletionGracePeriodSeconds: -1 };
-    expect(valueAt(objectOf(value), "metadata")).toEqual(metadata);
-    expect(objectOf(jsonValue({ apiVersion: "a/v1", kind: "A", metadata }))).toMatchObject({ metadata });
+    expect(valueAt(decodeObject(value), "metadata")).toEqual(metadata);
+    expect(decodeObject(jsonValue({ apiVersion: "a/v1", kind: "A", metadata }))).toMatchObject({ metadata });
   });
 
   it("shows by number a field that the table lacks, also in an inlined struct, and one of another type", () => {
     // prettier-ignore
     const value = protobufValue("v1", "Pod", [[2, [[1, [[1, "data"], [2, [[99, "new"]]]]], [3, 7], [98, [[1, 5]]], [97, "a"], [97, "b"]]]]);
-    expect(valueAt(objectOf(value), "spec")).toEqual({
+    expect(valueAt(decodeObject(value), "spec")).toEqual({
       volumes: [{ name: "data", "#2#99": "new" }],
       containers: null,
       "#3": 7,
@@ -46,7 +46,7 @@ describe("decodeValue", () => {
   it("shows the metadata of a kind that the table lacks by name, and the rest by number", () => {
     // prettier-ignore
     const value = protobufValue("new.k8s.io/v1", "Thing", [[1, [[1, "one"]]], [2, [[1, "text"], [2, Uint8Array.of(0xff)]]]]);
-    expect(objectOf(value)).toEqual({
+    expect(decodeObject(value)).toEqual({
       apiVersion: "new.k8s.io/v1",
       kind: "Thing",
       metadata: { name: "one" },
@@ -57,7 +57,7 @@ describe("decodeValue", () => {
   it("keeps an entry named __proto__", () => {
     // prettier-ignore
     const value = protobufValue("v1", "ConfigMap", [[2, [[1, "__proto__"], [2, "x"]]]]);
-    expect(Object.entries(valueAt(objectOf(value), "data")!)).toEqual([["__proto__", "x"]]);
+    expect(Object.entries(valueAt(decodeObject(value), "data")!)).toEqual([["__proto__", "x"]]);
   });
 
   it("decodes CBOR, with text in byte strings", () => {

@@ -34,7 +34,7 @@ export function decodeValue(value: Uint8Array): StoredValue {
 }
 
 /** Decodes a stored Kubernetes object. Returns `undefined` if the value is encrypted, or isn't such an object. */
-export function objectOf(value: Uint8Array): JsonObject | undefined {
+export function decodeObject(value: Uint8Array): JsonObject | undefined {
   const stored = decodeValue(value);
   return "object" in stored ? stored.object : undefined;
 }

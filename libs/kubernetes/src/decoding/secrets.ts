@@ -1,5 +1,5 @@
 /** Decides which parts of a value are secret. */
-import { textOfBase64 } from "../json/byte-text";
+import { decodeBase64Text } from "../json/byte-text";
 import { isObject, objectAt, setMember, textAt, valueAt, type Json, type JsonObject } from "../json/json";
 import { parseRegistryKey } from "../schema/registry-key";
 
@@ -64,6 +64,6 @@ function isSecret(object: JsonObject): boolean {
 
 /** Returns the forms in which an annotation may contain a Secret's entry: as base64, as text, and as text inside JSON. */
 function encodingsOf(value: string): string[] {
-  const text = (textOfBase64(value) ?? value).trim();
+  const text = (decodeBase64Text(value) ?? value).trim();
   return [value.replace(/={1,2}$/, ""), text, JSON.stringify(text).slice(1, -1)];
 }

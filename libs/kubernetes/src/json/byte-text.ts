@@ -23,7 +23,7 @@ export function base64Text(bytes: Uint8Array): string {
 }
 
 /** Decodes base64 to text. Returns `undefined` if the input isn't valid base64. */
-export function textOfBase64(base64: string): string | undefined {
+export function decodeBase64Text(base64: string): string | undefined {
   try {
     return utf8Text(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
   } catch {

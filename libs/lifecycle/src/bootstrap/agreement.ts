@@ -30,7 +30,7 @@ export interface BootstrapInput {
   readonly without: readonly bigint[];
   readonly hasInitialBackup?: boolean | undefined;
   readonly others: readonly QueriedInitialMember[];
-  readonly clusterIdOf: (directories: ReadonlyMap<bigint, string>) => bigint;
+  readonly deriveClusterId: (directories: ReadonlyMap<bigint, string>) => bigint;
 }
 
 export type BootstrapDecision =
@@ -42,7 +42,7 @@ export type BootstrapDecision =
 
 /** Decides whether an initial member with an empty disk may begin. It may if the cluster began with this disk, or if every initial member is empty. */
 export function decideBootstrap(input: BootstrapInput): BootstrapDecision {
-  const { self, directoryId, others, clusterIdOf: deriveClusterId } = input;
+  const { self, directoryId, others, deriveClusterId } = input;
   const startedMembers = others.flatMap(({ name, response }) => (response?.kind === "begun" ? [{ name, ...response }] : []));
   const agreedDirectoryIds = startedMembers.map(({ agreement }) => agreement?.directories.get(self));
   const existingAgreement = startedMembers[agreedDirectoryIds.indexOf(directoryId)]?.agreement;

@@ -52,7 +52,7 @@ export function updateOwnBroker({ flags, directory, network }: StartInput, { anc
 function networkForMember({ flags, directory: { record }, responses }: StartInput, identity: Identity): Network {
   const { cluster, clusterId } = identity;
   const { addresses } = record;
-  const brokerCluster = flags.brokersOf(cluster, clusterId);
+  const brokerCluster = flags.brokerClusterName(cluster, clusterId);
   const peers = [...identity.peers, ...(addresses.formerPeers ?? [])];
   const network = { cluster, brokerCluster, ancestors: lineageOf(record, clusterId).ancestors, peers };
   if (!mayBeClone(addresses)) return network;

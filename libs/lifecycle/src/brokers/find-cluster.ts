@@ -9,7 +9,7 @@
  */
 import { recoveryConfirmedAt, type RecoveryId } from "@quorate/lineage";
 import type { BrokerName, StartInput, PeerServerInfo, Network, ServerInfoFailure } from "../facts";
-import { clusterIdIn, successfulProbes } from "../observations";
+import { parseClusterIdSuffix, successfulProbes } from "../observations";
 import { hasRequestedId, withAddresses } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";
 import { connectTo } from "./connect";
@@ -130,11 +130,11 @@ function leaveCancelledRecovery(input: StartInput, current: Network, urls: reado
   if (isCancelled(current, input))
     return servers[0] && connectTo(toNetwork(newestFirst(servers)[0]!, urls), current);
   const report = responses.sideReports?.find(
-    ({ state, about }) => state === "outlived" && about === clusterIdIn(current),
+    ({ state, about }) => state === "outlived" && about === parseClusterIdSuffix(current),
   );
   if (report === undefined || report.orderedAt < recoveryConfirmedAt(current)) return undefined;
   if (responses.notices === undefined) return ask({ about: "notices" });
-  const brokers = flags.brokersOf(current.cluster, report.from);
+  const brokers = flags.brokerClusterName(current.cluster, report.from);
   const rejoin = servers.flatMap(({ url, brokerCluster }) => (brokerCluster === brokers ? url : []));
   if (responses.notices.length > 0 || rejoin.length === 0) return undefined;
   const recovery = { clusterId: report.about, orderedAt: report.orderedAt };
@@ -155,7 +155,7 @@ function withoutCancelledBrokers(input: StartInput): StartInput {
 
 function isCancelled(brokers: BrokerIdentity, input: StartInput): boolean {
   const cancelled = cancelledRecovery(input);
-  if (cancelled === undefined || clusterIdIn(brokers) !== cancelled.clusterId) return false;
+  if (cancelled === undefined || parseClusterIdSuffix(brokers) !== cancelled.clusterId) return false;
   return recoveryConfirmedAt({ ancestors: [], ...brokers }) <= cancelled.orderedAt;
 }
 

@@ -24,9 +24,9 @@ export interface DataDirectoryState {
   /** The ids in the anchor file of the log in `member`, if that is a log of Quorate. */
   readonly anchored: Ids | undefined;
   /** When `member` was created in, or moved into, the data directory. */
-  readonly arrivedAt: number;
+  readonly memberDirAddedAt: number;
   /** When Quorate last ran in `member`. `undefined`: the directory is a copy with new times. */
-  readonly ranAt: number | undefined;
+  readonly lastRanAt: number | undefined;
   /** Whether the last start put a marker on etcd's restored database, if the directory had one. A database without that marker then arrived later. */
   readonly marksRestores: boolean;
   readonly etcd: EtcdFiles;
@@ -49,7 +49,7 @@ export interface EtcdFiles {
   /** Whether etcd's database comes from a restore, and has the marker that a member leaves once it has seen it. */
   readonly isSeen: boolean;
   /** When etcd's log was last written. */
-  readonly ranAt: number;
+  readonly lastRanAt: number;
   /** When etcd's database was last written. */
   readonly writtenAt: number;
   /** When etcd's database was put into the directory. */
@@ -67,14 +67,14 @@ export interface OwnDirectory {
   readonly memberId: bigint | undefined;
   /** Where etcd's data ended when the takeover began. */
   readonly taken: LogEnd | undefined;
-  readonly takenAt: number;
+  readonly takenOverAt: number;
   /** Whether the member has voted in the ballot that chooses whose log the cluster continues. */
   readonly hasPromised: boolean;
   /** Whether that ballot has chosen a log. */
   readonly isChosen: boolean;
   /** The ends of etcd's logs in all subdirectories of the data directory that contain the marker. */
   readonly markedLogEnds: readonly LogEnd[];
-  readonly ranAt: number;
+  readonly lastRanAt: number;
   /** Whether the file times are the original ones. False for a copy with new times. */
   readonly hasTrueTimes: boolean;
 }

@@ -28,12 +28,12 @@ function judged({ etcd, own, ...scene }: Scene): string {
       contents: "quorate" as const,
       stored: STORED,
       anchored: undefined,
-      arrivedAt: 0,
-      ranAt: RAN_AT,
+      memberDirAddedAt: 0,
+      lastRanAt: RAN_AT,
       marksRestores: true,
     },
     ...{ initialClusterState: "new", forceNewCluster: false, ...scene },
-    etcd: { log: undefined, end: undefined, isSeen: false, ranAt: 0, writtenAt: 0, placedAt: 0, ...etcd },
+    etcd: { log: undefined, end: undefined, isSeen: false, lastRanAt: 0, writtenAt: 0, placedAt: 0, ...etcd },
     own: own && {
       ...{
         hasMarker: true,
@@ -41,9 +41,9 @@ function judged({ etcd, own, ...scene }: Scene): string {
         hasData: true,
         memberId: 1n,
         taken: TAKEN,
-        takenAt: TOOK_OVER_AT,
+        takenOverAt: TOOK_OVER_AT,
       },
-      ...{ hasPromised: true, isChosen: true, markedLogEnds: [], ranAt: RAN_AT, hasTrueTimes: true, ...own },
+      ...{ hasPromised: true, isChosen: true, markedLogEnds: [], lastRanAt: RAN_AT, hasTrueTimes: true, ...own },
     },
   };
   const verdict = detectMemberDirChange(facts, facts);
@@ -96,7 +96,7 @@ describe("a directory that Quorate began", () => {
       { ...earlier, etcd: { ...restore, placedAt: RAN_AT } },
       UNCHANGED,
     ],
-    ["without marks, copied with new times", { ...earlier, ranAt: undefined, etcd: restore }, UNCHANGED],
+    ["without marks, copied with new times", { ...earlier, lastRanAt: undefined, etcd: restore }, UNCHANGED],
   ])("%s", (_, scene, verdict) => {
     expect(judged(scene)).toMatch(verdict);
   });
@@ -155,12 +155,12 @@ describe("a directory that was taken over", () => {
     ["with older data of etcd", { etcd: { log: logTo(RESTORED), end: RESTORED } }, REPLACED],
     [
       "after etcd ran last",
-      { etcd: { log: logTo(LATER), ranAt: RAN_AT + 1 } },
+      { etcd: { log: logTo(LATER), lastRanAt: RAN_AT + 1 } },
       /^diverged: .*of etcd are newer \(1970-01-01T00:00:20.001Z/,
     ],
     [
       "after etcd ran in between",
-      { etcd: { log: logTo(LATER), ranAt: RAN_AT } },
+      { etcd: { log: logTo(LATER), lastRanAt: RAN_AT } },
       /^diverged: .*of Quorate are newer/,
     ],
   ])("%s", (_, scene, verdict) => {
@@ -195,7 +195,7 @@ describe("a directory that was taken over", () => {
     ["without member/", { ...nothing }, UNCHANGED],
     ["with foreign files", { ...other }, UNCHANGED],
     ["with a replacement that it has run beside", { contents: "quorate" }, /^ignored$/],
-    ["with a replacement since its last run", { contents: "quorate", arrivedAt: RAN_AT }, REPLACED],
+    ["with a replacement since its last run", { contents: "quorate", memberDirAddedAt: RAN_AT }, REPLACED],
     [
       "with a replacement, copied with new times",
       { contents: "quorate", own: { hasTrueTimes: false } },
@@ -224,22 +224,22 @@ describe("a directory that was taken over", () => {
     ["without a mark ignores new times", { ...old, etcd: newer, own: { hasTrueTimes: false } }, UNCHANGED],
     [
       "without a mark ignores times within a second",
-      { ...old, etcd: newer, own: { takenAt: RAN_AT - 998 } },
+      { ...old, etcd: newer, own: { takenOverAt: RAN_AT - 998 } },
       UNCHANGED,
     ],
     [
       "without a mark notices times a second apart",
-      { ...old, etcd: newer, own: { takenAt: RAN_AT - 999 } },
+      { ...old, etcd: newer, own: { takenOverAt: RAN_AT - 999 } },
       MIXED,
     ],
     [
       "without a mark notices a later member/",
-      { ...old, etcd: newer, own: earlier, arrivedAt: RAN_AT + 1 },
+      { ...old, etcd: newer, own: earlier, memberDirAddedAt: RAN_AT + 1 },
       REPLACED,
     ],
     [
       "without a mark ignores an earlier member/",
-      { ...old, etcd: newer, own: earlier, arrivedAt: RAN_AT },
+      { ...old, etcd: newer, own: earlier, memberDirAddedAt: RAN_AT },
       UNCHANGED,
     ],
   ])("from a restore %s", (_, scene, verdict) => {
@@ -265,10 +265,10 @@ it("judges a directory of this build alike, whatever the clocks were when its fi
     const isTakenOver = pick(true, false);
     const kindAtDrawnTimes = () =>
       judged({
-        ...{ contents, arrivedAt: time(), ranAt: time() },
-        etcd: { ...etcd, ranAt: time(), writtenAt: time(), placedAt: time() },
+        ...{ contents, memberDirAddedAt: time(), lastRanAt: time() },
+        etcd: { ...etcd, lastRanAt: time(), writtenAt: time(), placedAt: time() },
         ...(isTakenOver && {
-          own: { ...own, takenAt: time(), ranAt: time(), hasTrueTimes: pick(true, false) },
+          own: { ...own, takenOverAt: time(), lastRanAt: time(), hasTrueTimes: pick(true, false) },
         }),
       }).split(":")[0]!;
     const kind = kindAtDrawnTimes();

@@ -57,7 +57,7 @@ function classifyNative(state: DataDirectoryState, { forceNewCluster }: Director
   if (contents === "etcd") return REPLACED;
   // An etcd that was started here by mistake has no snapshot in the first term.
   const isRestored = state.etcd.log?.snapshots.some(({ term }) => term === RESTORED_TERM) === true;
-  const isNewRestore = (): boolean => state.marksRestores || state.etcd.placedAt > (state.ranAt ?? Infinity);
+  const isNewRestore = (): boolean => state.marksRestores || state.etcd.placedAt > (state.lastRanAt ?? Infinity);
   if (isRestored && !state.etcd.isSeen && isNewRestore()) return MIXED;
   const dataIds = state.anchored ?? storedIdentity;
   // --force-new-cluster changes the cluster's id in the data first.
@@ -105,14 +105,14 @@ function classifyEtcdFiles(state: DataDirectoryState, takeover: OwnDirectory): D
   if (!isRestored || etcd.isSeen) return UNCHANGED;
   if (state.marksRestores) return hasMarker ? MIXED : REPLACED;
   if (!takeover.hasTrueTimes) return UNCHANGED;
-  if (etcd.writtenAt < takeover.takenAt + TIMESTAMP_TOLERANCE_MS) return UNCHANGED;
-  if (hasMarker) return etcd.writtenAt > takeover.ranAt ? MIXED : UNCHANGED;
-  return state.arrivedAt > takeover.ranAt ? REPLACED : UNCHANGED;
+  if (etcd.writtenAt < takeover.takenOverAt + TIMESTAMP_TOLERANCE_MS) return UNCHANGED;
+  if (hasMarker) return etcd.writtenAt > takeover.lastRanAt ? MIXED : UNCHANGED;
+  return state.memberDirAddedAt > takeover.lastRanAt ? REPLACED : UNCHANGED;
 }
 
 /** Classifies a data directory in which etcd has run again since the takeover began. */
 function classifyAfterEtcdRan({ etcd }: DataDirectoryState, takeover: OwnDirectory): DirectoryVerdict {
-  if (takeover.hasData) return refused({ kind: "diverged", etcdRanAt: etcd.ranAt, quorateRanAt: takeover.ranAt });
+  if (takeover.hasData) return refused({ kind: "diverged", etcdRanAt: etcd.lastRanAt, quorateRanAt: takeover.lastRanAt });
   // A member that has promised nothing in the takeover's ballot may begin again, because no other member relies on it.
   return takeover.hasPromised
     ? refused({ kind: "etcd-ran-during-takeover" })

@@ -50,7 +50,7 @@ export interface Flags {
   /** How long `--join` waits for the first response, in milliseconds. */
   readonly joinWaitMs: number;
   /** Returns the id of the cluster that these initial members begin. */
-  readonly clusterIdOf: (directories: Agreement["directories"]) => bigint;
+  readonly deriveClusterId: (directories: Agreement["directories"]) => bigint;
   /** Returns the NATS cluster name of a cluster's brokers. Only brokers with the same name connect. */
-  readonly brokersOf: (cluster: string, clusterId: bigint) => string;
+  readonly brokerClusterName: (cluster: string, clusterId: bigint) => string;
 }

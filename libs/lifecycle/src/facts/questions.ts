@@ -118,7 +118,7 @@ export interface OwnData {
   /** The first revision that the entries from the query's `fromIndex` on may have written. */
   readonly fromRevision: number | undefined;
   /** The last time at which the member saw an election or a write. */
-  readonly ledAt?: number | undefined;
+  readonly lastSawLeaderAt?: number | undefined;
   /** Whether the member is a learner, both at `committed` and at the end of its log. */
   readonly isLearner?: boolean | undefined;
   /** Set if a recovery has made the member's cluster, and the log has no client write since. */
@@ -128,5 +128,5 @@ export interface OwnData {
   /** Set if the log certainly lacks the entry at `fork`. */
   readonly lacksFork?: boolean | undefined;
   /** An upper bound for the time of the last client write after `fork`. `undefined` if the log has no such write. */
-  readonly wroteAt?: number | undefined;
+  readonly lastWriteAt?: number | undefined;
 }

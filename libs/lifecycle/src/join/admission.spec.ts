@@ -20,7 +20,7 @@ import {
 } from "../../testing/starting-member";
 import type { StartInput, Flags } from "../facts";
 import { NO_RECORD, type MemberRecord } from "../record";
-import { requestedRoleOf } from "./admission";
+import { chooseRequestedRole } from "./admission";
 
 const NETWORK = { cluster: "d", brokerCluster: "d", ancestors: [], peers: [] };
 const ANCESTORS = [{ clusterId: 3n }];
@@ -142,7 +142,7 @@ describe("a member that asks for admission", () => {
     ],
     ["no vote as a spare", "spare", { addresses: { rejoin: [] } }, {}, "spare"],
   ])("asks for %s", (_, requestedRole, record, more, role) => {
-    expect(requestedRoleOf(createStartInput({ requestedRole }, emptyWith(record), { notices: undefined }, more))).toBe(
+    expect(chooseRequestedRole(createStartInput({ requestedRole }, emptyWith(record), { notices: undefined }, more))).toBe(
       role,
     );
   });

@@ -34,7 +34,7 @@ export function joinUnderNewId(input: StartInput, clusterId = input.flags.givenI
     return directory.contents === "unused-log"
       ? { kind: "quarantine", part: "data", warning: { kind: "unused-log-quarantined" } }
       : write({ ...record, membership: { state: "joining", memberId: randomIds.memberId } });
-  const outcome = requestAdmission(input, "admission", { id, requestedRole: requestedRoleOf(input), clusterId });
+  const outcome = requestAdmission(input, "admission", { id, requestedRole: chooseRequestedRole(input), clusterId });
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused")
     return {
@@ -55,7 +55,7 @@ function findStoredId({ directory: { record }, responses: { admission } }: Start
 }
 
 /** Returns the role for which this member asks the leader. */
-export function requestedRoleOf(input: StartInput): RequestedRole {
+export function chooseRequestedRole(input: StartInput): RequestedRole {
   const { flags, directory, network } = input;
   const { addresses, membership } = directory.record;
   const isRejoining = addresses.rejoin !== undefined;

@@ -70,7 +70,7 @@ export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
   if (notices === undefined) return ask({ about: "notices" });
   if (reports === undefined) return ask({ about: "reports", known: notices.map(({ sender }) => sender) });
   // The notices leave out a cluster that a failover has replaced.
-  const list = newestOf(
+  const list = newestReport(
     reports.filter(({ clusterId }) => notices.some((notice) => isOfCluster(notice, { clusterId }))),
   );
   const self =
@@ -129,7 +129,7 @@ export function reportForAwaitedVoter(
   reports: readonly MemberReport[],
   isSelf: (member: ListedMember) => boolean,
 ): MemberReport | undefined {
-  const newest = newestOf(reports);
+  const newest = newestReport(reports);
   const voters = newest?.members.filter(hasVote) ?? [];
   const self = voters.find(isSelf);
   if (self === undefined) return undefined;
@@ -149,6 +149,6 @@ export function hasOwnUrls({ flags }: StartInput, { peerUrls }: ListedMember): b
   return peerUrls.toSorted().join() === listedPeerUrls(flags).toSorted().join();
 }
 
-export function newestOf(reports: readonly MemberReport[]): MemberReport | undefined {
+export function newestReport(reports: readonly MemberReport[]): MemberReport | undefined {
   return reports.toSorted((one, other) => other.appliedIndex - one.appliedIndex)[0];
 }

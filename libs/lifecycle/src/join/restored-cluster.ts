@@ -7,7 +7,7 @@ import type { StartInput, ListedMember } from "../facts";
 import { isOfCluster } from "../observations";
 import { ask, type Step } from "../step";
 import { firstRun } from "./first-run";
-import { hasOwnUrls, newestOf } from "./listed-member";
+import { hasOwnUrls, newestReport } from "./listed-member";
 
 /**
  * Returns the next step of an empty member that a restored cluster lists.
@@ -29,7 +29,7 @@ export function joinRestoredCluster(input: StartInput, ownId: bigint | undefined
     ownId === undefined
       ? member.name === flags.name && (flags.isSeparateNode || hasOwnUrls(input, member))
       : member.id === ownId;
-  const self = newestOf(reports.filter((report) => report.clusterId === clusterId))?.members.find(isSelf);
+  const self = newestReport(reports.filter((report) => report.clusterId === clusterId))?.members.find(isSelf);
   if (self === undefined || notices.some(({ sender }) => sender === self.id)) return undefined;
   if (runHistory === undefined)
     return ask({ about: "past", self: self.id, peerIds, clusterIdentity: { clusterId, mark: lineage.mark } });

@@ -18,9 +18,9 @@ export function isRenamedOnAdvice(takeover: {
  * drop all writes since.
  */
 export function hasIgnoredReplacement(
-  directory: { readonly arrivedAt: number; readonly stored: object | undefined },
-  takeover: { readonly hasTrueTimes: boolean; readonly ranAt: number },
+  directory: { readonly memberDirAddedAt: number; readonly stored: object | undefined },
+  takeover: { readonly hasTrueTimes: boolean; readonly lastRanAt: number },
 ): boolean {
   // `quorate restore` of a whole directory brings `member.json`, too.
-  return takeover.hasTrueTimes && takeover.ranAt > directory.arrivedAt && directory.stored === undefined;
+  return takeover.hasTrueTimes && takeover.lastRanAt > directory.memberDirAddedAt && directory.stored === undefined;
 }

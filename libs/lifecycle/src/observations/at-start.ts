@@ -1,19 +1,19 @@
 // What a starting member can observe of other clusters. A function that returns a `HostQuery` needs that query's response first.
-import { ancestorIn, ANCESTORS_MAX, supersedes, type Lineage } from "@quorate/lineage";
+import { findAncestor, ANCESTORS_MAX, supersedes, type Lineage } from "@quorate/lineage";
 import type { StartInput, Question } from "../facts";
 import { lineageOf, vacatedUrls, type Identity } from "../record";
 import { successfulProbes, withoutOriginals } from "./greetings";
-import { isBinding, sightingsAt, successorsAmong, type Successor } from "./successors";
+import { isBinding, toForeignMembers, successorsAmong, type Successor } from "./successors";
 
 /** Returns the members of clusters that have replaced this member's cluster. The one that decides comes first. */
-export function lookForSuccessors(input: StartInput, identity: Identity): Successor[] | Question {
+export function findSuccessors(input: StartInput, identity: Identity): Successor[] | Question {
   const { flags, directory, responses } = input;
   const { record } = directory;
   const own = lineageOf(record, identity.clusterId);
   if (!flags.hasOwnBroker)
     return successorsAmong(record.notedSuccessor ? [{ lineage: record.notedSuccessor, where: "" }] : [], own);
   if (responses.serverInfos === undefined) return serverInfoQuery(input, identity);
-  const sightings = sightingsAt(withoutOriginals(successfulProbes(responses.serverInfos), record.addresses));
+  const sightings = toForeignMembers(withoutOriginals(successfulProbes(responses.serverInfos), record.addresses));
   return successorsAmong(sightings, own).filter((successor) => isBinding(successor, record, own));
 }
 
@@ -27,11 +27,11 @@ export function hasSuccessorAtPeers({ flags, directory, responses }: StartInput,
   if (!flags.hasOwnBroker) return false;
   if (responses.serverInfos === undefined) return { about: "greetings", urls: identity.peers, purpose: "check" };
   const own = lineageOf(directory.record, identity.clusterId);
-  return successorsAmong(sightingsAt(successfulProbes(responses.serverInfos)), own).length > 0;
+  return successorsAmong(toForeignMembers(successfulProbes(responses.serverInfos)), own).length > 0;
 }
 
 /** Returns the address at which this very member already runs, if this data directory is a clone. Two brokers of one name don't connect, so only a probe finds the original, and only before this process listens itself. */
-export function lookForRunningSelf(input: StartInput, identity: Identity): string | undefined | Question {
+export function findRunningOriginal(input: StartInput, identity: Identity): string | undefined | Question {
   const { flags, directory, responses, network } = input;
   if (!flags.hasOwnBroker || network !== undefined) return undefined;
   const ownUrls = [...flags.peerUrls, ...(directory.record.addresses.own ?? [])];
@@ -42,7 +42,7 @@ export function lookForRunningSelf(input: StartInput, identity: Identity): strin
       purpose: "start",
       waitsFor: ownUrls,
     };
-  const brokers = flags.brokersOf(identity.cluster, identity.clusterId);
+  const brokers = flags.brokerClusterName(identity.cluster, identity.clusterId);
   return successfulProbes(responses.serverInfos).find(
     ({ url, name, brokerCluster }) =>
       ownUrls.includes(url) && name === identity.name && brokerCluster === brokers,
@@ -92,7 +92,7 @@ function findSuccessorOfExplicitId({ flags, directory: { record }, responses }: 
   const { givenIds: explicitIds, forceNewCluster } = flags;
   if (explicitIds === undefined) return undefined;
   const replacesExplicitId = (lineage: Lineage | undefined): boolean =>
-    lineage !== undefined && ancestorIn(lineage, explicitIds) !== undefined;
+    lineage !== undefined && findAncestor(lineage, explicitIds) !== undefined;
   if (record.membership.state !== "active")
     return responses.notices?.map(({ lineage }) => lineage).find(replacesExplicitId);
   // After many recoveries the lineage may have dropped the given id. The member id still tells whether these are the right data.

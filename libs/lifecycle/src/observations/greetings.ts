@@ -8,7 +8,7 @@ export function successfulProbes(probes: QueryResponses["serverInfos"] = []): Pe
 }
 
 /** Returns the id of a forced or recovered cluster, which is the suffix of its brokers' NATS cluster name. */
-export function clusterIdIn({ cluster, brokerCluster }: BrokerName): bigint | undefined {
+export function parseClusterIdSuffix({ cluster, brokerCluster }: BrokerName): bigint | undefined {
   return brokerCluster === cluster ? undefined : parseHexId(brokerCluster.slice(cluster.length + 1));
 }
 

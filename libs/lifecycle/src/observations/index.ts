@@ -1,6 +1,6 @@
 // What can a member see of other clusters? This is the adapter from broker names, greetings and notices to typed observations.
 export * from "./at-start";
-export { clusterIdIn, successfulProbes, safeUrls } from "./greetings";
+export { parseClusterIdSuffix, successfulProbes, safeUrls } from "./greetings";
 export * from "./leaders";
 export { advertisedPeerUrls, listedUrls, type Peers, type AddressAnnouncement } from "./peers";
 export * from "./restores";

@@ -31,7 +31,7 @@ export function strangerOnSameBrokers({
 /** Returns a cluster whose brokers aren't connected to this member's. */
 export function strangerOnOtherBrokers(input: ReviewInput): Stranger | undefined {
   const { flags, cluster, lineage, record, responses } = input;
-  const ownBrokers = flags.brokersOf(cluster, lineage.clusterId);
+  const ownBrokers = flags.brokerClusterName(cluster, lineage.clusterId);
   const isOther = (brokers: BrokerName): boolean => brokers.cluster === cluster && brokers.brokerCluster !== ownBrokers;
   const serverInfos = successfulProbes(responses.serverInfos);
   const running = withoutOriginals(serverInfos, record.addresses).filter(isOther);
@@ -57,7 +57,7 @@ function classifyForeignCluster(
 ): Stranger {
   const { flags, cluster, lineage, record } = input;
   const isThatCluster = (clusterId: bigint): boolean =>
-    flags.brokersOf(cluster, clusterId) === name.brokerCluster;
+    flags.brokerClusterName(cluster, clusterId) === name.brokerCluster;
   // A predecessor reports only to the members that it knows. One that has joined later learns of it from a peer's response.
   const hasPeerResponded = peerNotices(input).some(
     ({ sideReport }) => sideReport?.state === "used" && isThatCluster(sideReport.about),

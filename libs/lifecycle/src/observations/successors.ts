@@ -8,7 +8,7 @@ import {
   recoveryConfirmedAt,
   rankedBy,
   recoveryIdOf,
-  replacementOf,
+  findReplacement,
   supersedes,
   type Ancestor,
   type Fork,
@@ -16,7 +16,7 @@ import {
 } from "@quorate/lineage";
 import type { PeerServerInfo } from "../facts";
 import type { MemberRecord, OtherSide } from "../record";
-import { clusterIdIn } from "./greetings";
+import { parseClusterIdSuffix } from "./greetings";
 
 /** A member of another cluster that this member has detected. */
 export interface Sighting {
@@ -48,9 +48,9 @@ export interface Successor extends Sighting {
   readonly mayMeanOther: boolean;
 }
 
-export function sightingsAt(serverInfos: readonly PeerServerInfo[]): Sighting[] {
+export function toForeignMembers(serverInfos: readonly PeerServerInfo[]): Sighting[] {
   return serverInfos.map((serverInfo) => ({
-    lineage: { clusterId: clusterIdIn(serverInfo) ?? 0n, ancestors: serverInfo.ancestors },
+    lineage: { clusterId: parseClusterIdSuffix(serverInfo) ?? 0n, ancestors: serverInfo.ancestors },
     where: serverInfo.url,
     peerUrl: serverInfo.url,
   }));
@@ -60,7 +60,7 @@ export function sightingsAt(serverInfos: readonly PeerServerInfo[]): Sighting[] 
 export function successorsAmong(members: readonly Sighting[], own: Lineage): Successor[] {
   const successors = members
     .flatMap((member) => {
-      const replaced = replacementOf(member.lineage, own);
+      const replaced = findReplacement(member.lineage, own);
       return replaced === undefined ? [] : [toSuccessor(member, replaced, own)];
     })
     .sort(

@@ -1,4 +1,4 @@
-import { ancestorIn, isSameCluster } from "@quorate/lineage";
+import { findAncestor, isSameCluster } from "@quorate/lineage";
 import type { InitialMemberResponse, FoundCopy, ReviewInput } from "../facts";
 
 /** The other voters of a leaderless member, grouped by their responses. */
@@ -37,7 +37,7 @@ function isOfOtherCluster(
   // An initial member that still restores the initial backup knows only the agreement, whose id is not that of the restored cluster.
   const clusterIdentity = copy ?? (peerAgreement?.clusterId === agreement?.clusterId ? undefined : peerAgreement);
   // A state from before a recovery still lists the former voters, and it is they who must yield.
-  if (clusterIdentity !== undefined && ancestorIn(lineage, clusterIdentity) !== undefined) return false;
+  if (clusterIdentity !== undefined && findAncestor(lineage, clusterIdentity) !== undefined) return false;
   if (clusterIdentity !== undefined && !isSameCluster(clusterIdentity, lineage)) return true;
   // Without lineage marks, only the agreed directory ids tell two clusters apart.
   const ownDirectoryId = agreement?.directories.get(id);

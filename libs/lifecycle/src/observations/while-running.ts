@@ -3,7 +3,7 @@ import { mayBeClone } from "../record";
 import { successfulProbes, safeUrls, withoutOriginals } from "./greetings";
 import { listedUrls, observePeers, type Peers } from "./peers";
 import { strangerOnOtherBrokers, strangerOnSameBrokers, type Stranger } from "./strangers";
-import { isBinding, sightingsAt, successorsAmong, type Sighting, type Successor } from "./successors";
+import { isBinding, toForeignMembers, successorsAmong, type Sighting, type Successor } from "./successors";
 import { observeVoters, type Voters } from "./voters";
 
 /** What a running member observes in one review. It has the same form for embedded and for shared brokers. */
@@ -56,7 +56,7 @@ export function observe(input: ReviewInput): Observations {
     thirdCluster: peers.rivals.find((rival) => rival.isUnrelated === true && !isReporter(rival)),
     selfUrls: serverInfos.flatMap(({ url, isSelf }) => (isSelf === true ? url : [])),
     safeUrls: mayBeClone(record.addresses)
-      ? safeUrls(listedUrls(input), serverInfos, record.addresses, flags.brokersOf(cluster, lineage.clusterId))
+      ? safeUrls(listedUrls(input), serverInfos, record.addresses, flags.brokerClusterName(cluster, lineage.clusterId))
       : undefined,
   };
 }
@@ -67,13 +67,13 @@ export function seesPredecessor({ flags, cluster, lineage, responses }: ReviewIn
   if (source === undefined) return false;
   const { serverInfos, notices = [] } = responses;
   return flags.hasOwnBroker
-    ? successfulProbes(serverInfos).some((info) => info.brokerCluster === flags.brokersOf(cluster, source.clusterId))
+    ? successfulProbes(serverInfos).some((info) => info.brokerCluster === flags.brokerClusterName(cluster, source.clusterId))
     : notices.some((notice) => notice.leader !== undefined && notice.lineage?.clusterId === source.clusterId);
 }
 
 function visibleMembers({ flags, record, responses: { serverInfos, notices = [] } }: ReviewInput): Sighting[] {
   return flags.hasOwnBroker
-    ? sightingsAt(withoutOriginals(successfulProbes(serverInfos), record.addresses))
+    ? toForeignMembers(withoutOriginals(successfulProbes(serverInfos), record.addresses))
     : notices.flatMap(({ name, lineage }) => (lineage ? { lineage, where: name } : []));
 }
 
@@ -82,7 +82,7 @@ function collectSideReports({ flags, cluster, lineage, responses }: ReviewInput)
   return [...sideReports, ...notices.flatMap(({ sideReport }) => sideReport ?? [])]
     .filter(({ about }) => about === lineage.clusterId)
     .map((report) => {
-      const brokers = flags.brokersOf(cluster, report.from);
+      const brokers = flags.brokerClusterName(cluster, report.from);
       const urls = successfulProbes(serverInfos).flatMap(({ url, brokerCluster }) =>
         brokerCluster === brokers ? url : [],
       );

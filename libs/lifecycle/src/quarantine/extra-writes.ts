@@ -5,7 +5,7 @@ import { lineageOf, type ExtraWrites, type MemberRecord, type Retired } from "..
 import { ask, write, type Step } from "../step";
 
 /** Describes the writes from `fromRevision` to the end of the data. */
-export function extraWritesIn(data: QueryResponses["ownData"], fromRevision?: number): ExtraWrites {
+export function describeExtraWrites(data: QueryResponses["ownData"], fromRevision?: number): ExtraWrites {
   return data === "unreadable" ? {} : { fromRevision, toRevision: data.revision };
 }
 
@@ -24,7 +24,7 @@ export function recordExtraWrites({ directory: { record }, responses }: StartInp
   const { ownData } = responses;
   if (ownData === undefined) return ask({ about: "ownData", fromIndex: undefined });
   if (ownData !== "unreadable" && isContained({ lineage: own, ...ownData })) return undefined;
-  return write({ ...record, retirement: { ...retirement, extraWrites: extraWritesIn(ownData) } });
+  return write({ ...record, retirement: { ...retirement, extraWrites: describeExtraWrites(ownData) } });
 }
 
 /** Returns the copies from which a cancelled recovery began. Its cluster has taken no write, so it has only what they had. */

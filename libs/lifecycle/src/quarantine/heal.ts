@@ -4,7 +4,7 @@ import type { StartInput } from "../facts";
 import { requestAdmission } from "../join";
 import { retirementIn, type Identity, type Retired } from "../record";
 import { ask, refuse, write, type Step } from "../step";
-import { extraWritesIn } from "./extra-writes";
+import { describeExtraWrites } from "./extra-writes";
 
 const DISK_SPACE_RETRY_MS = 2000;
 
@@ -68,7 +68,7 @@ function recordDivergedWrites({ directory: { record }, responses }: StartInput, 
     return ask({ about: "ownData", fromIndex: isDiverged ? retirement.fromIndex : undefined });
   const hasExtraWrites = isDiverged || (dryRun?.kind === "granted" && dryRun.lacksEntry === true);
   if (!hasExtraWrites || retirement.extraWrites !== undefined) return undefined;
-  const extraWrites = extraWritesIn(ownData, ownData === "unreadable" ? undefined : ownData.fromRevision);
+  const extraWrites = describeExtraWrites(ownData, ownData === "unreadable" ? undefined : ownData.fromRevision);
   return write({ ...record, retirement: { ...retirement, extraWrites } });
 }
 

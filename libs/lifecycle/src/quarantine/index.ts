@@ -1,4 +1,4 @@
 // When may a member move its data away? Only here is a log with votes given up.
-export { extraWritesIn } from "./extra-writes";
+export { describeExtraWrites } from "./extra-writes";
 export * from "./heal";
 export * from "./replaced";

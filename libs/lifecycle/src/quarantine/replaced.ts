@@ -1,6 +1,6 @@
 import { findClusterToRejoin } from "../brokers";
 import type { StartInput } from "../facts";
-import { requestAdmission, requestedRoleOf } from "../join";
+import { requestAdmission, chooseRequestedRole } from "../join";
 import { isClusterFailedOver } from "../observations";
 import type { Retired } from "../record";
 import { refuse, type Step } from "../step";
@@ -15,7 +15,7 @@ export function quarantineReplacedData(input: StartInput, retirement: Retired): 
   if (searchStep !== undefined) return searchStep;
   const outcome = requestAdmission(input, "dryRun", {
     id: input.randomIds.memberId,
-    requestedRole: requestedRoleOf(input),
+    requestedRole: chooseRequestedRole(input),
   });
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused") return refuse({ kind: "rejoin-refused", verdict: outcome.verdict });

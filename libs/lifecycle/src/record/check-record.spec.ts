@@ -1,7 +1,7 @@
 import { InvariantError } from "@quorate/base";
 import { FENCED, NEW, OLD, SUCCESSOR_RECOVERY_ID, OUTLIVING, SERVING } from "../../testing/recovered-cluster";
 import { ADMITTED, IDENTITY, JOINING, RUN } from "../../testing/starting-member";
-import { checkTransitions, statesOf } from "./check-record";
+import { checkTransitions, recordStatesOf } from "./check-record";
 import { NONE, type MemberRecord } from "./member-record";
 
 type Change = Partial<MemberRecord>;
@@ -16,7 +16,7 @@ const applying = (lineage = NEW) =>
 /** Checks the step between two records of a member of the cluster 8. */
 function check(before: Change, after: Change): void {
   const record = { ...RUN, ...after };
-  checkTransitions(statesOf({ ...RUN, ...before }, 8n), statesOf(record, 8n), record);
+  checkTransitions(recordStatesOf({ ...RUN, ...before }, 8n), recordStatesOf(record, 8n), record);
 }
 
 describe("a transition that no table lists", () => {
@@ -87,6 +87,6 @@ describe("a machine that enters a state", () => {
 
 it("a retirement and a split brain count only for their own cluster", () => {
   const record = { ...RUN, retirement: retiredAs("removed"), splitBrain: SERVING };
-  expect(statesOf(record, 8n)).toMatchObject({ retirement: "removed", splitBrain: "none" });
-  expect(statesOf(record, 9n)).toMatchObject({ retirement: "none", splitBrain: "serving" });
+  expect(recordStatesOf(record, 8n)).toMatchObject({ retirement: "removed", splitBrain: "none" });
+  expect(recordStatesOf(record, 9n)).toMatchObject({ retirement: "none", splitBrain: "serving" });
 });

@@ -54,7 +54,7 @@ const ENTRY_INVARIANTS: { readonly [Machine in MachineName]: Partial<Record<Stat
 };
 
 /** Returns the state of each machine, for data that belong to this cluster. */
-export function statesOf(record: MemberRecord, clusterId: bigint | undefined): States {
+export function recordStatesOf(record: MemberRecord, clusterId: bigint | undefined): States {
   return {
     membership: record.membership.state,
     retirement: retirementIn(record, clusterId)?.state ?? "none",

@@ -50,7 +50,7 @@ function pickCopy(
     return refuse({ kind: "members-not-asked", members: unqueried, chosen: chosen.name });
   if (use === undefined && candidates.some(({ lineage }) => supersedes(lineage, chosen.lineage)))
     return refuse({ kind: "no-newest-cluster", copies: newestOfEachCluster(candidates) });
-  const isBackup = chosen.madeAt !== undefined;
+  const isBackup = chosen.backupCreatedAt !== undefined;
   if (chosen.directory === undefined && !isBackup)
     return refuse({ kind: "copy-elsewhere", member: chosen.name });
   const fixes = gaps.flatMap(({ need: howToRead = [], reach: highestRevision = Infinity }) =>

@@ -32,10 +32,10 @@ export function createInPlaceIntent(plan: NewClusterPlan, clusterId: bigint, con
       mark: lineage.mark ?? ANY_MARK,
       ancestors: [],
     })),
-    at: confirmedAt,
+    confirmedAt,
     revision,
     isFailover: false,
-    ...urlsOf(plan),
+    ...recoveredMemberUrls(plan),
   });
   if (otherSide === undefined) return intent;
   return { ...intent, lineage: withLossConfirmed(intent.lineage, otherSide, confirmedAt) };
@@ -50,7 +50,7 @@ export function replacedCopies({ chosen, survey }: Choice): FoundData[] {
 }
 
 /** Returns the peer URLs of the new cluster's member, and those of the former members, which it keeps dialing. */
-export function urlsOf({ survey, directory, member }: Choice): ReturnType<typeof urlsAfterRecovery> {
+export function recoveredMemberUrls({ survey, directory, member }: Choice): ReturnType<typeof urlsAfterRecovery> {
   const listed = survey.members.flatMap(({ peerUrls }) => peerUrls);
   return urlsAfterRecovery(directory.record.addresses, member.peerUrls, listed);
 }

@@ -14,7 +14,7 @@ function copy(id: bigint, index: number, more: Partial<FoundData> = {}): FoundDa
 }
 
 const HERE = copy(1n, 20, { directory: "/data" });
-const BACKUP = copy(0n, 30, { name: "backup", memberId: undefined, madeAt: 0 });
+const BACKUP = copy(0n, 30, { name: "backup", memberId: undefined, backupCreatedAt: 0 });
 
 function survey(more: Partial<Survey> = {}, ids = [1n, 2n, 3n]): Survey {
   const members = ids.map((id) => ({

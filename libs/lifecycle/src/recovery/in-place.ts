@@ -15,7 +15,7 @@
  * Changing the data of all members together would need an agreement that survives a crash of each. Here nobody but the source decides
  * anything, and a member that was down follows whenever it returns.
  */
-import { ancestorIn, ancestorsOf, compareLogEnds, type Fork, type Lineage } from "@quorate/lineage";
+import { findAncestor, ancestorsAfterRecovery, compareLogEnds, type Fork, type Lineage } from "@quorate/lineage";
 import type { QueryResponses, DiskState } from "../facts";
 import { NONE, retirementIn, withAddresses, type RecoveryIntent, type MemberRecord } from "../record";
 
@@ -32,7 +32,7 @@ export interface RecoveryRequest extends Pick<RecoveryIntent, "sites" | "peerUrl
   /** Further clusters whose members shall join the new one. */
   readonly others: readonly Lineage[];
   /** When the operator confirmed it, in milliseconds since 1970. */
-  readonly at: number;
+  readonly confirmedAt: number;
   /** The revision at which the new cluster begins. */
   readonly revision: number;
   readonly isFailover: boolean;
@@ -43,8 +43,8 @@ export type Obstacle = "unreadable" | "other-cluster" | "corrupt" | "log-changed
 
 /** Returns the recovery intent that the source stores. */
 export function createSourceIntent(request: RecoveryRequest): RecoveryIntent {
-  const { clusterId, source, fork, others, at: confirmedAt, revision, isFailover, sites, peerUrls, formerPeers } = request;
-  const [parent, ...olderAncestors] = ancestorsOf(source, fork, others, confirmedAt).map((ancestor) =>
+  const { clusterId, source, fork, others, confirmedAt, revision, isFailover, sites, peerUrls, formerPeers } = request;
+  const [parent, ...olderAncestors] = ancestorsAfterRecovery(source, fork, others, confirmedAt).map((ancestor) =>
     isFailover && ancestor.replacedAt === confirmedAt ? { ...ancestor, isFailover } : ancestor,
   );
   const ancestors = [{ ...parent!, isInPlace: true, nextRevision: revision }, ...olderAncestors];
@@ -65,7 +65,7 @@ export function findObstacle(
   // An earlier attempt has changed the log already.
   if (log.clusterId === lineage.clusterId) return undefined;
   const { clusterId, fork, replacedAt = 0, isFailover, nextRevision } = lineage.ancestors[0]!;
-  if (!isSource && ancestorIn(lineage, { clusterId: log.clusterId }) !== undefined) return undefined;
+  if (!isSource && findAncestor(lineage, { clusterId: log.clusterId }) !== undefined) return undefined;
   if (log.clusterId !== clusterId) return "other-cluster";
   if (corruption !== undefined) return "corrupt";
   if (compareLogEnds(log.last, fork!) !== 0) return "log-changed";

@@ -1,7 +1,7 @@
 // After a quorum loss: which copy becomes the cluster, what does that lose, and how is it done?
 export * from "./in-place";
 export * from "./loss-report";
-export { lossOf, type Loss } from "./losses";
+export { computeLoss, type Loss } from "./losses";
 export { mostUpToDateFirst } from "./rank-copies";
 export {
   BACKUP,

@@ -1,5 +1,5 @@
-import { ancestorIn, isSameCluster, partingOf } from "@quorate/lineage";
-import { lossOf, type Loss } from "./losses";
+import { findAncestor, isSameCluster, findDivergence } from "@quorate/lineage";
+import { computeLoss, type Loss } from "./losses";
 import { mostUpToDateFirst } from "./rank-copies";
 import { majorityAmong, type FoundData, type Survey } from "./survey";
 
@@ -44,14 +44,14 @@ export function reportLosses(chosen: FoundData, survey: Survey, keepsSide = fals
   const copies = mostUpToDateFirst(survey.copies);
   const lost = findLostWrites(chosen, copies);
   const withoutChosen = (all: readonly FoundData[]): FoundData[] => all.filter((copy) => copy !== chosen);
-  const addsNothing = (copy: FoundData): boolean => lossOf(copy, chosen) === undefined;
+  const addsNothing = (copy: FoundData): boolean => computeLoss(copy, chosen) === undefined;
   const unseen = [
     ...survey.gaps.filter(({ memberId }) => memberId !== undefined),
     ...withoutChosen(survey.copies).filter((copy) => copy.mayHaveMore === true && addsNothing(copy)),
   ];
   const uncompared = withoutChosen(copies)
     .filter((copy) => copy.mayHaveMore !== true && addsNothing(copy))
-    .filter(({ changes }) => partingOf(changes, chosen.changes) === undefined);
+    .filter(({ changes }) => findDivergence(changes, chosen.changes) === undefined);
   const choices = !keepsSide && lost.some(({ isSerious }) => isSerious) ? withoutChosen(copies) : [];
   return {
     chosen,
@@ -62,7 +62,7 @@ export function reportLosses(chosen: FoundData, survey: Survey, keepsSide = fals
     alternatives: choices.map((choice) => ({
       chosen: choice,
       lost: findLostWrites(choice, copies),
-      lacksAny: copies.some((other) => other !== choice && lossOf(other, choice) !== undefined),
+      lacksAny: copies.some((other) => other !== choice && computeLoss(other, choice) !== undefined),
     })),
     restartable: keepsSide ? undefined : findRestartable(survey),
   };
@@ -70,11 +70,11 @@ export function reportLosses(chosen: FoundData, survey: Survey, keepsSide = fals
 
 function findLostWrites(chosen: FoundData, copies: readonly FoundData[]): LostWrites[] {
   return copies.flatMap((copy) => {
-    const loss = copy === chosen ? undefined : lossOf(copy, chosen);
+    const loss = copy === chosen ? undefined : computeLoss(copy, chosen);
     if (loss === undefined || wasGivenUp(copy, chosen, loss)) return [];
     // A backup without a lineage doesn't name the clusters before its own. An old one of an earlier cluster is no reason for alarm.
     const isOldBackup =
-      loss.kind === "unrelated" && copy.madeAt !== undefined && copy.revision <= chosen.revision;
+      loss.kind === "unrelated" && copy.backupCreatedAt !== undefined && copy.revision <= chosen.revision;
     return [{ copy, loss, isSerious: loss.kind !== "unacknowledged" && !isOldBackup }];
   });
 }
@@ -83,7 +83,7 @@ function findLostWrites(chosen: FoundData, copies: readonly FoundData[]): LostWr
 function wasGivenUp(other: FoundData, chosen: FoundData, { kind }: Loss): boolean {
   if (other.quarantined === undefined || chosen.quarantined !== undefined) return false;
   // A backup may be older than the data.
-  if (chosen.madeAt !== undefined) return ancestorIn(chosen.lineage, other.lineage) !== undefined;
+  if (chosen.backupCreatedAt !== undefined) return findAncestor(chosen.lineage, other.lineage) !== undefined;
   return kind !== "successor" && !isSameCluster(other.lineage, chosen.lineage);
 }
 
@@ -91,7 +91,7 @@ function isSuccessorMissing(chosen: FoundData, copies: readonly FoundData[]): bo
   const isReplaced = copies.some(
     ({ retiredAs, lineage }) => retiredAs === "replaced" && isSameCluster(lineage, chosen.lineage),
   );
-  return isReplaced && !copies.some(({ lineage }) => ancestorIn(lineage, chosen.lineage));
+  return isReplaced && !copies.some(({ lineage }) => findAncestor(lineage, chosen.lineage));
 }
 
 /** Returns the voters that only need to be started, if they are a majority. They need no recovery if the leader that they would elect has all data that were found. */

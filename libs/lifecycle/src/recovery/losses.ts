@@ -6,11 +6,11 @@
  * names revisions only as far as they are proven, and says so where they can't be known.
  */
 import {
-  ancestorIn,
+  findAncestor,
   ancestorOfCopy,
   compareCopies,
   isSameCluster,
-  partingOf,
+  findDivergence,
   type Relation,
 } from "@quorate/lineage";
 import { mayPrecedeRestore } from "./rank-copies";
@@ -27,13 +27,13 @@ export type Loss =
   | { readonly kind: "unrelated" };
 
 /** Returns which writes of `other` are lost if `chosen` becomes the cluster, or `undefined` if none are. */
-export function lossOf(other: FoundData, chosen: FoundData): Loss | undefined {
+export function computeLoss(other: FoundData, chosen: FoundData): Loss | undefined {
   const relation = compareCopies(other, chosen);
   if (relation === "unrelated") return { kind: "unrelated" };
   if ((relation === "behind" || relation === "equal") && mayPrecedeRestore(chosen, other))
     return { kind: "acknowledged", fromRevision: undefined, isExact: false };
   if (isSameCluster(other.lineage, chosen.lineage)) return lossInOneCluster(other, chosen, relation);
-  if (ancestorIn(other.lineage, chosen.lineage) !== undefined) return { kind: "successor" };
+  if (findAncestor(other.lineage, chosen.lineage) !== undefined) return { kind: "successor" };
   if (relation === "behind") return undefined;
   // The recovered cluster has also kept the entries that its source didn't know to be committed, so it may have more than the fork says.
   const fork = ancestorOfCopy(chosen, other.lineage)?.fork;
@@ -46,7 +46,7 @@ export function lossOf(other: FoundData, chosen: FoundData): Loss | undefined {
 }
 
 function lossInOneCluster(other: FoundData, chosen: FoundData, relation: Relation): Loss | undefined {
-  const divergence = partingOf(other.changes, chosen.changes);
+  const divergence = findDivergence(other.changes, chosen.changes);
   // Only after disks have gone back in time does the newer log have fewer revisions than another member has applied.
   const isFullyApplied = (chosen.unappliedEntries ?? 0) === 0 && chosen.mayHaveMore !== true;
   const lacksRevisions = isFullyApplied && (other.committed?.revision ?? 0) > chosen.revision;

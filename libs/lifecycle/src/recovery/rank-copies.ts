@@ -10,7 +10,7 @@ import type { FoundData } from "./survey";
  */
 export function mostUpToDateFirst(copies: readonly FoundData[]): FoundData[] {
   const own = copies.find(
-    ({ madeAt: backupCreatedAt, quarantined }) => backupCreatedAt === undefined && quarantined === undefined,
+    ({ backupCreatedAt, quarantined }) => backupCreatedAt === undefined && quarantined === undefined,
   )?.lineage;
   const isOwn = ({ lineage }: FoundData): number => Number(own !== undefined && isSameCluster(lineage, own));
   const isInUse = ({ quarantined }: FoundData): number => Number(quarantined === undefined);

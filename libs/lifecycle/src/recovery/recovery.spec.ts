@@ -2,7 +2,7 @@ import { roleOfLearnerFlag } from "@quorate/quorum";
 import { lossLines, signOfLifeText } from "../advice/recovery-texts";
 import { ACTIVE_RECORD, NONE, type Retired } from "../record";
 import { reportLosses } from "./loss-report";
-import { lossOf, type Loss } from "./losses";
+import { computeLoss, type Loss } from "./losses";
 import { mayPrecedeRestore, mostUpToDateFirst } from "./rank-copies";
 import { findSignOfLife, copyFieldsFromRecord, type FoundData, type Survey } from "./survey";
 
@@ -34,21 +34,21 @@ describe("the copies of a cluster", () => {
     ["a later term before a longer log", copy("a", 3, 10), copy("b", 2, 20)],
     ["a longer log in the same term", copy("a", 2, 11), copy("b", 2, 10, { directory: "b" })],
     ["a folder before an equal copy elsewhere", copy("a", 2, 10, { directory: "a" }), copy("b", 2, 10)],
-    ["a backup before a member that lags", copy("a", 2, 11, { madeAt: 0 }), copy("b", 2, 10)],
+    ["a backup before a member that lags", copy("a", 2, 11, { backupCreatedAt: 0 }), copy("b", 2, 10)],
     [
       "a member before a backup of another cluster",
       copy("a", 1, 1),
-      copy("b", 9, 99, { madeAt: 0, lineage: { clusterId: 2n, ancestors: [] } }),
+      copy("b", 9, 99, { backupCreatedAt: 0, lineage: { clusterId: 2n, ancestors: [] } }),
     ],
     [
       "a recovered cluster before the one that it replaced",
-      copy("a", 1, 1, { lineage: recovered, madeAt: 0 }),
+      copy("a", 1, 1, { lineage: recovered, backupCreatedAt: 0 }),
       copy("b", 9, 99),
     ],
     [
       "data that were set aside before a backup that they contain",
       copy("a", 2, 11, { quarantined }),
-      copy("b", 2, 10, { madeAt: 0 }),
+      copy("b", 2, 10, { backupCreatedAt: 0 }),
     ],
     [
       "a member before data that its restore may have set aside",
@@ -57,7 +57,7 @@ describe("the copies of a cluster", () => {
     ],
     [
       "a backup with a raised revision before data of its cluster id that were set aside",
-      copy("a", 2, 10, { madeAt: 0, revision: 1e9 }),
+      copy("a", 2, 10, { backupCreatedAt: 0, revision: 1e9 }),
       copy("b", 7, 99, { quarantined }),
     ],
     [
@@ -67,7 +67,7 @@ describe("the copies of a cluster", () => {
     ],
     [
       "a backup before data of another cluster that were set aside",
-      copy("a", 1, 1, { madeAt: 0, lineage: { clusterId: 2n, ancestors: [] } }),
+      copy("a", 1, 1, { backupCreatedAt: 0, lineage: { clusterId: 2n, ancestors: [] } }),
       copy("b", 9, 99, { quarantined }),
     ],
   ])("puts %s", (_rule, fuller, other) => {
@@ -145,7 +145,7 @@ describe("the copies of a cluster", () => {
     [
       "a newer backup of another cluster",
       directory("m1", 2, ""),
-      copy("backup", 2, 1e9, { madeAt: 0, lineage: { clusterId: 2n, ancestors: [] } }),
+      copy("backup", 2, 1e9, { backupCreatedAt: 0, lineage: { clusterId: 2n, ancestors: [] } }),
       /^LOST: what backup has, up to revision 1000000000\. It is of another cluster/,
     ],
     [
@@ -157,7 +157,7 @@ describe("the copies of a cluster", () => {
     [
       "a restore that may have come after the chosen data",
       copy("a", 7, 99, { quarantined, lineage: { clusterId: 1n, mark: 5, ancestors: [] } }),
-      copy("b", 2, 10, { madeAt: 0 }),
+      copy("b", 2, 10, { backupCreatedAt: 0 }),
       /^LOST: what b has/,
     ],
     [
@@ -184,7 +184,7 @@ describe("the copies of a cluster", () => {
   });
 
   it("name the members' writes if a backup of an earlier cluster is chosen", () => {
-    const backup = copy("backup", 9, 99, { madeAt: 0, lineage: { clusterId: 2n, ancestors: [] } });
+    const backup = copy("backup", 9, 99, { backupCreatedAt: 0, lineage: { clusterId: 2n, ancestors: [] } });
     expect(printed(backup, { ...left, copies: [backup, copy("m1", 2, 10)] })[0]).toMatch(
       /^LOST: what m1 has/,
     );
@@ -245,7 +245,7 @@ describe("data that were quarantined", () => {
       return printed(copies[0]!, { ...left, copies }).filter((line) => line.startsWith("LOST")).length;
     };
     expect([lines({}, unrelated), lines({ lineage: recovered }, {})]).toEqual([0, 0]);
-    expect([lines({ madeAt: 0 }, unrelated), lines({ madeAt: 0, lineage: recovered }, {})]).toEqual([1, 0]);
+    expect([lines({ backupCreatedAt: 0 }, unrelated), lines({ backupCreatedAt: 0, lineage: recovered }, {})]).toEqual([1, 0]);
     expect([lines({}, {}), lines({}, { lineage: recovered }), lines({ quarantined }, unrelated)]).toEqual([
       1, 1, 1,
     ]);
@@ -342,7 +342,7 @@ describe("the loss of a choice", () => {
       from(undefined),
     ],
   ])("is %s", (_, chosen, other, loss) => {
-    expect(lossOf(other, chosen)).toEqual(loss);
+    expect(computeLoss(other, chosen)).toEqual(loss);
   });
 
   it.each<[string, Partial<FoundData>, RegExp]>([
@@ -358,7 +358,7 @@ describe("the loss of a choice", () => {
     ],
     [
       "an old backup of another cluster as a doubt",
-      { revision: 10, madeAt: 0, lineage: { clusterId: 7n, ancestors: [] } },
+      { revision: 10, backupCreatedAt: 0, lineage: { clusterId: 7n, ancestors: [] } },
       /^May be lost: what b has/,
     ],
     [

@@ -32,7 +32,7 @@ export interface FoundData extends Copy {
   /** The path of the member's data directory, if that is on this machine. */
   readonly directory?: string;
   /** When a backup was made, in milliseconds since 1970. */
-  readonly madeAt?: number;
+  readonly backupCreatedAt?: number;
   /** When the leader wrote its newest revision, in milliseconds since 1970. */
   readonly writtenAt?: number | undefined;
   /** Set if the copy's log has lost entries that its state has applied, so that the log can't be continued. */

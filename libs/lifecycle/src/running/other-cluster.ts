@@ -29,7 +29,7 @@ export function staysReady(detected: Encounter): boolean {
 }
 
 /** Converts a detected cluster to the form that the health pages, `quorate doctor` and other members read. They take `mayBeIdle` to mean "stays ready". */
-export function reportOf(detected: Encounter): OtherCluster {
+export function toOtherCluster(detected: Encounter): OtherCluster {
   const url = ("where" in detected ? detected.where : undefined) ?? "an unknown address";
   const mayBeIdle = staysReady(detected);
   switch (detected.kind) {

@@ -5,7 +5,7 @@ import { isUnledRestore, observe, otherRestores, restoredSides, type Observation
 import { mayBeClone, vacatedUrls, type RecordChange } from "../record";
 import { knowsNoWrite, reactAsPredecessor, reactAsSuccessor, type Reaction } from "../split-brain";
 import { refuse, type Refusal } from "../step";
-import { reportOf, staysReady } from "./other-cluster";
+import { toOtherCluster, staysReady } from "./other-cluster";
 
 /** How long the brokers of another cluster must be seen before they are reported. A member of a replaced cluster stops within this time once it sees the successor. */
 const OTHER_BROKERS_GRACE_MS = 8000;
@@ -36,13 +36,13 @@ export function review(input: ReviewInput): Review {
     const { conflict, ...effects } = reaction;
     // The serving side of a split brain would stay ready, so a third cluster matters more. The fenced side still reports the split brain.
     const thirdCluster = conflict?.kind === "serving" ? observations.thirdCluster : undefined;
-    return { ...effects, otherCluster: thirdCluster ?? (conflict && reportOf(conflict)), calls: urlsToDial };
+    return { ...effects, otherCluster: thirdCluster ?? (conflict && toOtherCluster(conflict)), calls: urlsToDial };
   }
   // A leader that doesn't list this member never contacts it, so the next start must ask for admission.
   if (input.record.recovery.state === "following" && !input.own.hasLeader && observations.peers.includeLeader)
     return { restarts: true };
   if (observations.ignoredSuccessor !== undefined) {
-    const rival = reportOf({ kind: "ignored-successor", where: observations.ignoredSuccessor.where });
+    const rival = toOtherCluster({ kind: "ignored-successor", where: observations.ignoredSuccessor.where });
     return { otherCluster: rival, rival, calls: urlsToDial };
   }
   // A restored member runs on, because the others would not learn of its restore point otherwise.
@@ -61,14 +61,14 @@ export function review(input: ReviewInput): Review {
  *
  * @param lastReview The member's last review.
  */
-export function surroundingsOf(member: Pick<RunningMember, "writes" | "record">, lastReview: Review): Surroundings {
+export function buildPeerGossip(member: Pick<RunningMember, "writes" | "record">, lastReview: Review): Surroundings {
   const { vacated } = member.record.addresses;
   return { vacated, rival: lastReview.rival, sideReport: lastReview.tells?.report, isUnused: knowsNoWrite(member) };
 }
 
 function reportForeignClusters({ onSameBrokers, onOtherBrokers, peers }: Observations, otherBrokersSeenMs: number): Review {
   const foreign = onSameBrokers ?? (otherBrokersSeenMs >= OTHER_BROKERS_GRACE_MS ? onOtherBrokers : undefined);
-  const report = foreign && reportOf(foreign);
+  const report = foreign && toOtherCluster(foreign);
   const rival = foreign === undefined || staysReady(foreign) ? undefined : report;
   // The other cluster dials only the addresses that it knows. So a member that has joined later learns of it only from its peers.
   return {
@@ -83,7 +83,7 @@ function reportRestores(input: ReviewInput, { rival }: Review): Review {
   const others = otherRestores(input);
   if (others.length === 0) return {};
   const otherCluster = {
-    ...reportOf({ kind: "unrelated", where: others[0]!.name, mayHaveLeader: rival !== undefined }),
+    ...toOtherCluster({ kind: "unrelated", where: others[0]!.name, mayHaveLeader: rival !== undefined }),
     restorePoints: restoredSides(input, others),
   };
   return { otherCluster, otherRestores: others };

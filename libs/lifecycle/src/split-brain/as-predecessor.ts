@@ -3,7 +3,7 @@ import type { RunningMember, SideReport } from "../facts";
 import type { Observations, Successor } from "../observations";
 import { fencedBy, type OtherSide, type RecordChange } from "../record";
 import type { Conflict, Reaction } from "./reaction";
-import { changeFor, hasJudged, outliveOrFence } from "./verdicts";
+import { verdictToChange, hasJudged, outliveOrFence } from "./verdicts";
 
 /** Returns what a running member does about a successor of its cluster. `undefined`: it knows of none. */
 export function reactAsPredecessor(member: RunningMember, observations: Observations): Reaction | undefined {
@@ -45,7 +45,7 @@ function judgeNewRecovery(member: RunningMember, successor: Successor): Reaction
     lossConfirmedUntil === undefined ? own.hasLeader : !writes.isUnused && writes.after > lossConfirmedUntil;
   if (!hasKeptServing) return deferToNextStart(member, successor);
   const verdict = outliveOrFence(successor, false, fork !== undefined && writes.lacks(fork));
-  const changes = [changeFor(verdict, member.lineage, successor)];
+  const changes = [verdictToChange(verdict, member.lineage, successor)];
   // Reporting the conflict makes the host review every second, so the next review soon notifies the successor.
   return verdict === "fence"
     ? { changes, restarts: true }
@@ -70,7 +70,7 @@ function keepServing(member: RunningMember, observations: Observations, successo
   const isUsed = observations.reports.some(
     ({ state, from }) => state === "used" && from === successor.recovery.clusterId,
   );
-  if (isUsed) return { changes: [changeFor("fence", member.lineage, successor)], restarts: true };
+  if (isUsed) return { changes: [verdictToChange("fence", member.lineage, successor)], restarts: true };
   const state = member.own.hasLeader ? "outlived" : "leaderless";
   return { conflict: outlivingConflict(member, successor), tells: reportToSuccessor(member, observations, state, successor.recovery) };
 }

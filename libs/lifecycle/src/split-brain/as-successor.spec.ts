@@ -1,5 +1,5 @@
 import { withLossConfirmed } from "@quorate/lineage";
-import { NEW, REPLACED, reviewedIn, SERVING, sideReport } from "../../testing/recovered-cluster";
+import { NEW, REPLACED, reviewInCluster, SERVING, sideReport } from "../../testing/recovered-cluster";
 import { effectsOf, recordAfter } from "../../testing/running-member";
 import { FLAGS, serverInfo, RUN } from "../../testing/starting-member";
 import type { Notice, SideReport } from "../facts";
@@ -12,7 +12,7 @@ describe("a running member of a successor", () => {
   });
 
   it("stops to go back if it is unused", () => {
-    const review = reviewedIn(NEW, { ...unused, responses: hearing("outlived") });
+    const review = reviewInCluster(NEW, { ...unused, responses: hearing("outlived") });
     const predecessorUrls = ["http://m3"];
     expect(effectsOf(review)).toEqual({
       changes: [{ kind: "check-cancellation", predecessorUrls }],
@@ -25,7 +25,7 @@ describe("a running member of a successor", () => {
   });
 
   it.each(["leaderless", "fenced"] as const)("doesn't go back to a predecessor that is %s", (state) => {
-    const review = reviewedIn(NEW, { ...unused, responses: hearing(state) });
+    const review = reviewInCluster(NEW, { ...unused, responses: hearing(state) });
     expect(effectsOf(review)).toEqual({
       changes: [{ kind: "serve-in-split-brain", clusterId: 9n, otherSide: SERVING.otherSide }],
       restarts: false,
@@ -35,10 +35,10 @@ describe("a running member of a successor", () => {
 
   it("tells only its peers that it stays, if it is unused and the other side is fenced", () => {
     const heard = hearing("fenced");
-    expect(reviewedIn(NEW, { ...unused, responses: heard }).tells).toEqual({ report: sideReport("used"), urls: [] });
+    expect(reviewInCluster(NEW, { ...unused, responses: heard }).tells).toEqual({ report: sideReport("used"), urls: [] });
     // On shared brokers the other side would read the notice too.
     const flags = { ...FLAGS, hasOwnBroker: false };
-    expect(reviewedIn(NEW, { ...unused, responses: heard, flags }).tells).toBeUndefined();
+    expect(reviewInCluster(NEW, { ...unused, responses: heard, flags }).tells).toBeUndefined();
   });
 
   it.each([
@@ -48,7 +48,7 @@ describe("a running member of a successor", () => {
   ])("reports only an unrelated cluster before the split brain, if a peer meets %s", (_, met, reported) => {
     const rival = { ...met, isSuccessor: false };
     const notices: Notice[] = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: NEW, rival }];
-    expect(reviewedIn(NEW, { responses: { ...hearing("fenced"), notices } })).toMatchObject({
+    expect(reviewInCluster(NEW, { responses: { ...hearing("fenced"), notices } })).toMatchObject({
       otherCluster: reported,
       tells: { report: sideReport("used") },
     });
@@ -60,7 +60,7 @@ describe("a running member of a successor", () => {
       { responses: hearing("outlived") },
       { ...unused, responses: { ...hearing("outlived"), notices } },
     ])
-      expect(reviewedIn(NEW, facts)).toMatchObject({
+      expect(reviewInCluster(NEW, facts)).toMatchObject({
         tells: { report: sideReport("used"), urls: ["http://m3"] },
         otherCluster: { split: "serving", mayBeIdle: true },
       });
@@ -69,7 +69,7 @@ describe("a running member of a successor", () => {
   it("ends the split brain when the report is about an earlier order", () => {
     const kept = withLossConfirmed(NEW, REPLACED, 9000);
     const record = { ...RUN, splitBrain: SERVING };
-    const review = reviewedIn(kept, { record, responses: hearing("fenced") });
+    const review = reviewInCluster(kept, { record, responses: hearing("fenced") });
     expect(effectsOf(review)).toEqual({ changes: [{ kind: "end-split-brain" }], restarts: false });
     expect(recordAfter(review, record)).toEqual(RUN);
   });

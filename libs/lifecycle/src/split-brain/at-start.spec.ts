@@ -27,7 +27,7 @@ import type { MemberRecord } from "../record";
 
 describe("a member of a replaced cluster", () => {
   const serverInfos = [successor(5)];
-  const late = { ...dataUpTo(12), ledAt: REPLACED_AT + 1, wroteAt: REPLACED_AT + 1 };
+  const late = { ...dataUpTo(12), lastSawLeaderAt: REPLACED_AT + 1, lastWriteAt: REPLACED_AT + 1 };
 
   it("measures its data before it gives way", () => {
     expect(next({}, {}, { greetings: serverInfos, ownData: undefined })).toEqual(queryStep("ownData", { fork: FORK }));
@@ -79,7 +79,7 @@ describe("a member of a replaced cluster", () => {
       "record.splitBrain.state",
       "fenced",
     );
-    const early = { ...ownData, wroteAt: REPLACED_AT };
+    const early = { ...ownData, lastWriteAt: REPLACED_AT };
     expect(next({}, {}, { greetings: [forkless], ownData: early })).toHaveProperty(
       "record.retirement.state",
       "replaced",
@@ -101,23 +101,23 @@ describe("a member of a replaced cluster", () => {
   it("keeps the writes that it has taken on older disks since the recovery, or reports them", () => {
     const record = (ownData: OwnData) => next({}, {}, { greetings: serverInfos, ownData });
     expect(record({ ...late, revision: 4 })).toHaveProperty("record.splitBrain.state", "fenced");
-    const short = { ...dataUpTo(9), ledAt: REPLACED_AT + 1, revision: 4 };
+    const short = { ...dataUpTo(9), lastSawLeaderAt: REPLACED_AT + 1, revision: 4 };
     expect(record(short)).toHaveProperty("record.retirement.extraWrites", { toRevision: 4 });
     for (const ownData of [
-      { ...short, ledAt: REPLACED_AT },
+      { ...short, lastSawLeaderAt: REPLACED_AT },
       { ...short, ...dataUpTo(10) },
     ])
       expect(record(ownData)).toHaveProperty("record.retirement", { state: "replaced", clusterId: 8n });
   });
 
   it("gives way if the successor has all its entries, whatever the clocks say", () => {
-    const ownData = { ...dataUpTo(10), ledAt: REPLACED_AT + 1, revision: 8 };
+    const ownData = { ...dataUpTo(10), lastSawLeaderAt: REPLACED_AT + 1, revision: 8 };
     expect(next({}, {}, { greetings: serverInfos, ownData })).toHaveProperty("record.retirement.state", "replaced");
   });
 });
 
 describe("a starting member of a predecessor", () => {
-  const late = { ...dataUpTo(12), wroteAt: REPLACED_AT + 1 };
+  const late = { ...dataUpTo(12), lastWriteAt: REPLACED_AT + 1 };
   const met = (ownData: OwnData, record: Partial<MemberRecord> = {}, lineage = NEW) =>
     next({}, usedWith(record), { greetings: [successorServerInfo(lineage)], ownData });
 
@@ -135,7 +135,7 @@ describe("a starting member of a predecessor", () => {
   });
 
   it("quarantines the writes up to the order, and names them", () => {
-    expect(met({ ...late, wroteAt: REPLACED_AT })).toHaveProperty("record.retirement.extraWrites", {
+    expect(met({ ...late, lastWriteAt: REPLACED_AT })).toHaveProperty("record.retirement.extraWrites", {
       fromRevision: 7,
       toRevision: 8,
     });
@@ -154,7 +154,7 @@ describe("a starting member of a predecessor", () => {
   it("gives up the writes that --keep has confirmed, and stays fenced for later ones", () => {
     const kept = withLossConfirmed(NEW, REPLACED, 9000);
     const until = 9000 + KEEP_GRACE_MS;
-    const after = (wroteAt: number, splitBrain = FENCED) => met({ ...late, wroteAt }, { splitBrain }, kept);
+    const after = (wroteAt: number, splitBrain = FENCED) => met({ ...late, lastWriteAt: wroteAt }, { splitBrain }, kept);
     expect(after(until)).toHaveProperty("record.retirement.state", "replaced");
     const splitBrain = { ...FENCED, otherSide: { ...FENCED.otherSide, orderedAt: until } };
     expect(after(until + 1)).toHaveProperty("record.splitBrain", splitBrain);
@@ -169,7 +169,7 @@ describe("a member that hears of a failover", () => {
       {},
       {
         greetings: [serverInfo("m2", { brokerCluster: "c~19", ancestors })],
-        ownData: { ...dataUpTo(index), isLearner, wroteAt: 4000 },
+        ownData: { ...dataUpTo(index), isLearner, lastWriteAt: 4000 },
       },
     );
 

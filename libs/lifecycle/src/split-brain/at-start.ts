@@ -1,8 +1,8 @@
 // Raft is stopped at a start, so no write can arrive between the verdict and its effect. That is why only a starting member yields to another cluster.
 import { compareWithCluster, recoveryIdOf, type Lineage } from "@quorate/lineage";
 import type { QueryResponses, StartInput } from "../facts";
-import { lookForSuccessors, type Successor } from "../observations";
-import { extraWritesIn } from "../quarantine";
+import { findSuccessors, type Successor } from "../observations";
+import { describeExtraWrites } from "../quarantine";
 import {
   applyChange,
   fencedBy,
@@ -15,17 +15,17 @@ import {
   type MemberRecord,
 } from "../record";
 import { ask, write, type Step } from "../step";
-import { changeFor, hasJudged, judgePredecessor, mayHaveGoneBack } from "./verdicts";
+import { verdictToChange, hasJudged, judgePredecessor, mayHaveGoneBack } from "./verdicts";
 
 /**
  * Checks for a cluster that has replaced this member's, and decides what the member does about it.
  *
  * @returns `undefined` if the member goes on with its data.
  */
-export function meetSuccessorAtStart(input: StartInput, identity: Identity): Step | undefined {
+export function checkSuccessorAtStart(input: StartInput, identity: Identity): Step | undefined {
   const { record } = input.directory;
   const own = lineageOf(record, identity.clusterId);
-  const successors = lookForSuccessors(input, identity);
+  const successors = findSuccessors(input, identity);
   if ("about" in successors) return ask(successors);
   const [successor] = successors;
   if (successor === undefined) return undefined;
@@ -56,7 +56,7 @@ export function meetSuccessorAtStart(input: StartInput, identity: Identity): Ste
       return write(retire(record, own, urls, findExtraWrites(successor, own, ownData)));
     case "outlive":
     case "fence":
-      return write(applyChange(record, changeFor(verdict, own, successor)));
+      return write(applyChange(record, verdictToChange(verdict, own, successor)));
   }
 }
 
@@ -95,8 +95,8 @@ function retire(
 
 /** Returns the writes that the data may have, and the successor lacks. */
 function findExtraWrites(successor: Successor, own: Lineage, data: QueryResponses["ownData"]): ExtraWrites | undefined {
-  if (data === "unreadable" || mayHaveGoneBack(data, successor)) return extraWritesIn(data);
+  if (data === "unreadable" || mayHaveGoneBack(data, successor)) return describeExtraWrites(data);
   const { fork } = successor;
   const isDiverged = compareWithCluster({ lineage: own, ...data }, successor.lineage) === "diverged";
-  return isDiverged ? extraWritesIn(data, fork && fork.revision + 1) : undefined;
+  return isDiverged ? describeExtraWrites(data, fork && fork.revision + 1) : undefined;
 }

@@ -80,7 +80,7 @@ export function hasJudged(record: MemberRecord, own: Lineage, successor: Success
   return hasOutlived(otherSide === undefined ? own : { outlived: [otherSide] }, successor.lineage);
 }
 
-export function changeFor(verdict: "outlive" | "fence", own: Lineage, { recovery }: Successor): RecordChange {
+export function verdictToChange(verdict: "outlive" | "fence", own: Lineage, { recovery }: Successor): RecordChange {
   return verdict === "fence"
     ? { kind: "fence", own, otherSide: recovery }
     : { kind: "outlive", own, recovery: { clusterId: recovery.clusterId, orderedAt: recovery.orderedAt } };
@@ -88,7 +88,7 @@ export function changeFor(verdict: "outlive" | "fence", own: Lineage, { recovery
 
 /** Whether the log has a client's write whose loss nobody has confirmed. */
 function hasKeptServing(
-  { isUnused, wroteAt: lastWriteAt = -Infinity }: OwnData,
+  { isUnused, lastWriteAt = -Infinity }: OwnData,
   { confirmedUntil: lossConfirmedUntil = Infinity }: Successor,
 ): boolean {
   return !isUnused && lastWriteAt > lossConfirmedUntil;
@@ -99,7 +99,7 @@ function hasKeptServing(
  * that the fork has passed. A member that only lags looks the same, so this is a reason to report its data, but not to keep them in use.
  */
 export function mayHaveGoneBack(
-  { last, ledAt: lastSawLeaderAt = 0 }: OwnData,
+  { last, lastSawLeaderAt = 0 }: OwnData,
   { fork, confirmedUntil: lossConfirmedUntil = Infinity }: Successor,
 ): boolean {
   return fork !== undefined && compareLogEnds(last, fork) < 0 && lastSawLeaderAt > lossConfirmedUntil;

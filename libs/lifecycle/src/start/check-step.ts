@@ -1,8 +1,8 @@
 import { invariant } from "@quorate/base";
 import type { StartInput } from "../facts";
-import { checkTransitions, retirementIn, statesOf } from "../record";
+import { checkTransitions, retirementIn, recordStatesOf } from "../record";
 import type { Run, Step } from "../step";
-import { identityOf } from "./identity";
+import { resolveIdentity } from "./identity";
 
 /** Asserts the rules that every step obeys, whichever branch of `decide` has chosen it. Breaking one could lose an acknowledged write. */
 export function checkStep(input: StartInput, step: Step): void {
@@ -10,8 +10,8 @@ export function checkStep(input: StartInput, step: Step): void {
   const { contents, record } = directory;
   if (step.kind === "run") checkRun(directory, step);
   if ((step.kind === "write" || step.kind === "refuse") && step.record !== undefined) {
-    const clusterId = identityOf(input)?.clusterId;
-    checkTransitions(statesOf(record, clusterId), statesOf(step.record, clusterId), step.record);
+    const clusterId = resolveIdentity(input)?.clusterId;
+    checkTransitions(recordStatesOf(record, clusterId), recordStatesOf(step.record, clusterId), step.record);
   }
   if (step.kind === "quarantine" && step.part === "data" && contents === "member")
     invariant(

@@ -2,7 +2,7 @@ import type { StartInput } from "../facts";
 import { withoutReplacedClusters } from "../observations";
 import { refuse, type Step } from "../step";
 import { checkStep } from "./check-step";
-import { adoptIdsOfData } from "./identity";
+import { adoptIdsFromLog } from "./identity";
 import { decideTakeover, protectRestoredData } from "./takeover";
 import { decideWithData } from "./with-data";
 import { decideWithoutData } from "./without-data";
@@ -31,5 +31,5 @@ function nextStep(input: StartInput): Step {
   if (contents === "half-taken-over") return refuse({ kind: "half-taken-over" });
   const hasData = contents === "member" || contents === "log-lost" || corruption !== undefined;
   if (!hasData && record.identity?.hasRun !== true) return decideWithoutData(input);
-  return adoptIdsOfData(input) ?? decideWithData(input);
+  return adoptIdsFromLog(input) ?? decideWithData(input);
 }

@@ -1,5 +1,5 @@
 // `--force-new-cluster` makes a member the only one of a new cluster.
-import { ancestorIn, ancestorsAfterForce, deriveLineageMark } from "@quorate/lineage";
+import { findAncestor, ancestorsAfterForce, deriveLineageMark } from "@quorate/lineage";
 import { connectAsForced } from "../brokers";
 import type { StartInput } from "../facts";
 import { lineageOf, retirementIn, withAddresses, type Identity } from "../record";
@@ -48,7 +48,7 @@ function isLeftOver({ flags, directory: { record } }: StartInput, identity: Iden
     return forced?.clusterId === clusterId && [undefined, forced.token, cluster].includes(flags.givenCluster);
   // The flags name the new cluster. If the data were retired there, or a recovery has replaced it, they have been forced before.
   const { notedSuccessor } = record;
-  const isReplaced = notedSuccessor !== undefined && ancestorIn(notedSuccessor, identity) !== undefined;
+  const isReplaced = notedSuccessor !== undefined && findAncestor(notedSuccessor, identity) !== undefined;
   return isReplaced || retirementIn(record, clusterId) !== undefined;
 }
 

@@ -3,7 +3,7 @@ import { admittedIdOf, type Identity } from "../record";
 import { ask, write, type Step } from "../step";
 
 /** Returns the member's identity from its record. Ids in the flags of a raft-node count instead, and are checked when its data are opened. Only an id that the leader has granted overrides the flag. */
-export function identityOf({ flags, directory: { record } }: StartInput): Identity | undefined {
+export function resolveIdentity({ flags, directory: { record } }: StartInput): Identity | undefined {
   const { givenIds: explicitIds, name, cluster } = flags;
   if (explicitIds === undefined) return record.identity;
   const fromFlags = { ...explicitIds, name, cluster, hasRun: true, peers: [] };
@@ -16,7 +16,7 @@ export function identityOf({ flags, directory: { record } }: StartInput): Identi
  * Copies the ids of a separate raft-node from its Raft log into its record. The record may lack them, or have old ones, after a restore or
  * after a run with `--member-id`. If the log can't be read, the ids come from the anchor file.
  */
-export function adoptIdsOfData(input: StartInput): Step | undefined {
+export function adoptIdsFromLog(input: StartInput): Step | undefined {
   const { flags, directory } = input;
   const { log } = input.responses;
   const { anchor, record, contents, corruption } = directory;

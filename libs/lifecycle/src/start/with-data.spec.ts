@@ -96,7 +96,7 @@ describe("a member with data", () => {
 describe("a member that has followed a failover", () => {
   it("keeps the log of a voter, which then asks for its place, and joins anew if it was removed", () => {
     const serverInfos = [serverInfo("m2", { brokerCluster: "c~19", ancestors: [FAILED_OVER] })];
-    const ownData = { ...dataUpTo(10), isLearner: false, wroteAt: 4000 };
+    const ownData = { ...dataUpTo(10), isLearner: false, lastWriteAt: 4000 };
     expect(next({}, {}, { greetings: serverInfos, ownData })).toMatchObject({
       record: { recovery: { state: "applying", order: { mayBeUnlisted: true } } },
     });

@@ -12,22 +12,22 @@ import { leftUrls, recordAfterMove } from "../addresses";
 import type { StartWarning } from "../advice";
 import { connectAs } from "../brokers";
 import type { StartInput } from "../facts";
-import { requestAdmission, joinUnderNewId, needsNewId, requestedRoleOf } from "../join";
-import { findLeader, lookForRunningSelf } from "../observations";
+import { requestAdmission, joinUnderNewId, needsNewId, chooseRequestedRole } from "../join";
+import { findLeader, findRunningOriginal } from "../observations";
 import { healUnfitData, quarantineReplacedData } from "../quarantine";
 import { lineageOf, NONE, retirementIn, withAddresses, type Identity } from "../record";
-import { checkCancellation, meetSuccessorAtStart } from "../split-brain";
+import { checkCancellation, checkSuccessorAtStart } from "../split-brain";
 import { ask, refuse, write, type Step } from "../step";
 import { confirmMove } from "./confirm-move";
 import { force } from "./force";
-import { identityOf } from "./identity";
+import { resolveIdentity } from "./identity";
 
 /** How long a member that has followed a recovery waits for a leader. The brokers find each other within this time, and the source of a recovery leads at once. */
 const SOURCE_WAIT_MS = 3000;
 
 /** Returns the next step of a member with a used directory. The first case that applies decides. */
 export function decideWithData(input: StartInput): Step {
-  const identity = identityOf(input);
+  const identity = resolveIdentity(input);
   if (identity === undefined) return refuse({ kind: "log-lost", memberId: undefined });
   const retirement = retirementIn(input.directory.record, identity.clusterId);
   return (
@@ -38,7 +38,7 @@ export function decideWithData(input: StartInput): Step {
     writeMove(input, identity) ??
     confirmMove(input, identity) ??
     checkCancellation(input, identity) ??
-    meetSuccessorAtStart(input, identity) ??
+    checkSuccessorAtStart(input, identity) ??
     healUnfitData(input, identity) ??
     confirmMembership(input, identity) ??
     (input.directory.contents === "member" ? runWithData(input, identity) : replaceLostData(input, identity))
@@ -56,7 +56,7 @@ function refuseClone(input: StartInput, identity: Identity): Step | undefined {
   const { name, peers } = identity;
   // A clone under another name is found later, when it uses the member id. Without peers, nobody could make the original retire.
   if (input.flags.name !== name || peers.length === 0) return undefined;
-  const originalUrl = lookForRunningSelf(input, identity);
+  const originalUrl = findRunningOriginal(input, identity);
   if (typeof originalUrl === "object") return ask(originalUrl);
   return originalUrl === undefined ? undefined : refuse({ kind: "clone-of-running-member", name, url: originalUrl });
 }
@@ -73,7 +73,7 @@ function confirmMembership(input: StartInput, identity: Identity): Step | undefi
   const connection = connectAs(input, identity);
   if (connection !== undefined) return connection;
   const { memberId: id, clusterId, peers } = identity;
-  const outcome = requestAdmission(input, "admission", { id, clusterId, requestedRole: requestedRoleOf(input) });
+  const outcome = requestAdmission(input, "admission", { id, clusterId, requestedRole: chooseRequestedRole(input) });
   switch (outcome.kind) {
     case "granted":
       return write({ ...record, recovery: NONE });

@@ -9,7 +9,7 @@ import { readMemberRecord } from "../member-record";
 import { AnchorFile } from "../node/anchor-file";
 import { readNodeDirectory } from "../node-folder";
 import { migrateRecord, readRecord, writeRecord } from "../record/record-file";
-import { FLAT_RECORD, recordOfOldFiles, type FlatRecord } from "./flat-record";
+import { FLAT_RECORD, upgradeOldFiles, type FlatRecord } from "./flat-record";
 
 type Machine = keyof typeof STATE_MACHINES;
 type Row = { [Name in Machine]: [Name, string, MemberRecord[Name], Partial<FlatRecord>] }[Machine];
@@ -305,7 +305,7 @@ describe("a failover order", () => {
 
 /** An admission counts only with its own file. */
 function recordOf(record: FlatRecord): MemberRecord {
-  return recordOfOldFiles({ record, admission: record.admission });
+  return upgradeOldFiles({ record, admission: record.admission });
 }
 
 function put(name: string, content: object): void {

@@ -69,7 +69,7 @@ export interface OldFiles {
   readonly anchor?: { readonly memberId: bigint; readonly clusterId: bigint } | undefined;
 }
 
-export function recordOfOldFiles(files: OldFiles): MemberRecord {
+export function upgradeOldFiles(files: OldFiles): MemberRecord {
   const flat = mergeOldFiles(files);
   const { directoryId, identity, lineage, agreement, failoverOrder } = flat;
   const { peerUrls: own, rejoin, formerPeers, predecessorPeers, vacated, forcedFrom } = flat;
@@ -146,7 +146,7 @@ function toRecoveryIntent(intent: z.infer<typeof FAILOVER_INTENT>, source: Linea
     source,
     fork,
     others,
-    at,
+    confirmedAt: at,
     revision: 0,
     isFailover: true,
   });

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import type { MemberRecord } from "@quorate/lifecycle";
 import { readJsonFileUnlessCorrupt } from "@quorate/storage";
 import * as z from "zod";
-import { anchorOf, LOG_DIRECTORY } from "../node/anchor-of";
+import { readAnchor, LOG_DIRECTORY } from "../node/anchor-of";
 import { RECORD_FILE, RECORD_FORMAT } from "../record-schema";
-import { ADMISSION, FLAT_RECORD, BOOTSTRAP_FILE_SCHEMA, recordOfOldFiles } from "./flat-record";
+import { ADMISSION, FLAT_RECORD, BOOTSTRAP_FILE_SCHEMA, upgradeOldFiles } from "./flat-record";
 
 export const BOOTSTRAP_FILE = "founding.json";
 const ADMISSION_FILE = "admission.json";
@@ -24,8 +24,8 @@ export function readOldRecord(dataDir: string): MemberRecord | undefined {
   if ((record ?? bootstrap ?? admission) === undefined) return undefined;
   const hasLog = existsSync(join(dataDir, LOG_DIRECTORY));
   const needsAnchor = admission === "corrupt" || record?.failoverOrder !== undefined;
-  const anchor = needsAnchor ? anchorOf(dataDir) : undefined;
-  return recordOfOldFiles({ record, bootstrap, admission, hasLog, anchor });
+  const anchor = needsAnchor ? readAnchor(dataDir) : undefined;
+  return upgradeOldFiles({ record, bootstrap, admission, hasLog, anchor });
 }
 
 /** Removes the format 1 files. Call it once the record is on disk in the current format. They are ignored from then on, so a crash in between does no harm. */

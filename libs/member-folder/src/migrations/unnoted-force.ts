@@ -2,7 +2,7 @@ import type { Identity } from "@quorate/lifecycle";
 import { foundedClusterId, initialMemberId } from "../ids/member-ids";
 
 /** Infers `forced` for the oldest `member.json`, which doesn't record a `--force-new-cluster`. The id of such a cluster was derived in a way that can be recognized. */
-export function unnotedForceOf({
+export function inferForced({
   cluster,
   memberId,
   clusterId,

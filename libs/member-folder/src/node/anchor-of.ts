@@ -13,7 +13,7 @@ export const LOG_DIRECTORY = "raft";
  *
  * @returns `undefined` if the directory holds no member, or its anchor is corrupt.
  */
-export function anchorOf(dataDir: string): AnchorRecord | undefined {
+export function readAnchor(dataDir: string): AnchorRecord | undefined {
   const path = join(dataDir, ANCHOR_FILE);
   // eslint-disable-next-line quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts
   if (!existsSync(path)) return undefined;

@@ -39,7 +39,7 @@ export const FENCE_FILE = "fenced.json";
  *
  * @returns `undefined` if the member in `dataDir` is not fenced.
  */
-export function fenceOf(dataDir: string): FenceMarker | undefined {
+export function readFence(dataDir: string): FenceMarker | undefined {
   const path = join(dataDir, FENCE_FILE);
   if (!existsSync(path)) return undefined;
   return parseFenceMarker(readFileSync(path, "utf8"));

@@ -9,7 +9,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { explainFence, FENCE_FILE, fenceOf, putFence, type FenceMarker } from "./fence-mark";
+import { explainFence, FENCE_FILE, readFence, putFence, type FenceMarker } from "./fence-mark";
 import { recoverMember, RecoveryRefusedError } from "./recover-member";
 
 const MARK: FenceMarker = {
@@ -35,10 +35,10 @@ describe("the fence of a member", () => {
   afterEach(() => rmSync(dataDir, { recursive: true, force: true }));
 
   it("is missing until it is written, and then holds the first corruption", () => {
-    expect(fenceOf(dataDir)).toBeUndefined();
+    expect(readFence(dataDir)).toBeUndefined();
     putFence(dataDir, MARK);
     putFence(dataDir, { ...MARK, why: "something that followed from it" });
-    expect(fenceOf(dataDir)).toEqual(MARK);
+    expect(readFence(dataDir)).toEqual(MARK);
   });
 
   it.each([
@@ -48,7 +48,7 @@ describe("the fence of a member", () => {
     "null",
   ])("stays if its file is unreadable, and can't be lifted: %s", (text) => {
     writeFileSync(join(dataDir, FENCE_FILE), text);
-    expect(fenceOf(dataDir)).toMatchObject({ part: "log" });
+    expect(readFence(dataDir)).toMatchObject({ part: "log" });
     expect(() => recoverMember(dataDir)).toThrow(RecoveryRefusedError);
   });
 
@@ -79,7 +79,7 @@ describe("the fence of a member", () => {
     }
     putFence(dataDir, MARK);
     expect(recoverMember(dataDir)).toBeUndefined(); // as after a crash in between
-    expect(fenceOf(dataDir)).toBeUndefined();
+    expect(readFence(dataDir)).toBeUndefined();
   });
 
   it.each<[string, Partial<FenceMarker> | undefined]>([

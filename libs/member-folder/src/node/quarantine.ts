@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { fileSystemOf } from "@quorate/options";
+import { inspectFileSystem } from "@quorate/options";
 import { namesWithPrefix, nextNumberedName, moveInto } from "./aside";
 import type { CorruptPart } from "./fence-mark";
 import { CORRUPT_STATE_PREFIX as STATE_PREFIX, quarantinedAt } from "./recover-member";
@@ -36,7 +36,7 @@ export function isQuarantining(dataDir: string): boolean {
 }
 
 /** Returns the directories with quarantined data in `dataDir`. */
-export function quarantinedIn(dataDir: string): string[] {
+export function listQuarantined(dataDir: string): string[] {
   return namesWithPrefix(dataDir, QUARANTINE_PREFIX).map((name) => join(dataDir, name));
 }
 
@@ -47,7 +47,7 @@ export function hindranceOnDisk(
   {
     perHourMax,
     now,
-    freeBytes = fileSystemOf(dataDir).freeBytes,
+    freeBytes = inspectFileSystem(dataDir).freeBytes,
   }: { readonly perHourMax: number; readonly now: number; readonly freeBytes?: number },
 ): string | undefined {
   const names = part === "state" ? ["state"] : namesToQuarantine(dataDir);

@@ -3,7 +3,7 @@ import { existsSync, lstatSync, readdirSync, renameSync, rmSync, writeFileSync }
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { nextNumberedName } from "./aside";
-import { explainFence, FENCE_FILE, fenceOf } from "./fence-mark";
+import { explainFence, FENCE_FILE, readFence } from "./fence-mark";
 
 /** The member can't be recovered. Nothing was changed, and the text says what else to do. */
 export class RecoveryRefusedError extends Error {
@@ -27,7 +27,7 @@ export const BOOT_FILE = "state-boot.json";
  * @throws {RecoveryRefusedError} The member is not fenced, its log is corrupt, or no other member has its data.
  */
 export function recoverMember(dataDir: string): string | undefined {
-  const marker = existsSync(join(dataDir, "raft")) ? fenceOf(dataDir) : undefined;
+  const marker = existsSync(join(dataDir, "raft")) ? readFence(dataDir) : undefined;
   if (marker === undefined) {
     throw new RecoveryRefusedError(
       `No fenced member is in ${dataDir}: there is nothing to recover. Give the member's own --data-dir.`,

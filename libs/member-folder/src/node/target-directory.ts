@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { lstatSync, mkdirSync, readdirSync, renameSync, rmSync, existsSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { namesIn } from "@quorate/options";
+import { listDataDirectory } from "@quorate/options";
 
 const RESTORING_MARKER = "restoring";
 const TEMPORARY_SUFFIX = ".restoring-";
@@ -62,7 +62,7 @@ export function checkTarget(path: string): boolean {
     );
   if (!stats.isDirectory())
     throw new RestoreTargetError(`Cannot restore into ${path}: it is not a directory`);
-  const names = namesIn(path);
+  const names = listDataDirectory(path);
   if (names.length > 0)
     throw new RestoreTargetError(
       `Cannot restore into ${path}: it is not empty (${names.slice(0, 3).join(", ")}). Existing files are never overwritten: choose another directory`,
@@ -83,7 +83,7 @@ export function unfinishedRestores(target: string): string[] {
 
 /** Deletes everything in a directory, the marker file last. */
 function clearDirectory(directory: string): void {
-  const names = namesIn(directory).filter((name) => name !== RESTORING_MARKER);
+  const names = listDataDirectory(directory).filter((name) => name !== RESTORING_MARKER);
   for (const name of [...names, RESTORING_MARKER]) rmSync(join(directory, name), { recursive: true, force: true });
 }
 

@@ -5,7 +5,7 @@ import { replaceFileAsync } from "@quorate/files";
 import type { Identity } from "@quorate/lifecycle";
 import { CorruptJsonError, readJsonFile, StorageFormatError, storedJson } from "@quorate/storage";
 import { StoredMemberError } from "../errors";
-import { unnotedForceOf } from "../migrations/unnoted-force";
+import { inferForced } from "../migrations/unnoted-force";
 import { IDENTITY } from "../record-schema";
 
 /** `forced` is `null` if the last start had no `--force-new-cluster`. */
@@ -20,7 +20,7 @@ export function readMember(dataDir: string): Identity | undefined {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     const stored = readJsonFile(join(dataDir, MEMBER_FILE), MEMBER_JSON);
     if (stored === undefined) return undefined;
-    const { forced = unnotedForceOf(stored) } = stored;
+    const { forced = inferForced(stored) } = stored;
     return { ...stored, forced: forced ?? undefined };
   } catch (error) {
     if (error instanceof StorageFormatError) throw error;

@@ -7,7 +7,7 @@ import { hasErrorCode } from "@quorate/base";
 import { NO_RECORD, type MemberRecord } from "@quorate/lifecycle";
 import { jsonWithIds, readJsonFileUnlessCorrupt, writeJsonFile } from "@quorate/storage";
 import { readOldRecord, removeOldFiles } from "../migrations/old-record-files";
-import { anchorOf, LOG_DIRECTORY } from "../node/anchor-of";
+import { readAnchor, LOG_DIRECTORY } from "../node/anchor-of";
 import { RECORD, RECORD_FILE, RECORD_FORMAT } from "../record-schema";
 
 const RECORD_JSON = { format: RECORD_FORMAT, schema: RECORD };
@@ -44,7 +44,7 @@ export function changeRecord(dataDir: string, change: (record: MemberRecord) => 
 }
 
 /** Returns the id of a directory in which no member has run yet. If it has none, a random one is stored. */
-export function directoryIdOf(dataDir: string): string {
+export function ensureDirectoryId(dataDir: string): string {
   const { directoryId = randomUUID() } = readRecord(dataDir);
   changeRecord(dataDir, (record) => ({ ...record, directoryId }));
   return directoryId;
@@ -62,7 +62,7 @@ function storedRecord(dataDir: string): MemberRecord | undefined {
 /** Infers the record when there is no usable file. A member with a log may have voted. A corrupt record may have held an id that the leader granted, so the id in the anchor is used then. */
 function inferRecordFromLog(dataDir: string): MemberRecord {
   if (!existsSync(join(dataDir, LOG_DIRECTORY))) return NO_RECORD;
-  const admittedId = existsSync(join(dataDir, RECORD_FILE)) ? anchorOf(dataDir)?.memberId : undefined;
+  const admittedId = existsSync(join(dataDir, RECORD_FILE)) ? readAnchor(dataDir)?.memberId : undefined;
   return { ...NO_RECORD, membership: { state: "active", admittedId } };
 }
 

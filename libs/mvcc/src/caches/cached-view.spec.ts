@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { MvccFixture, shown, type Write } from "../../testing/mvcc-fixture";
 import { deleteRequest, putRequest, rangeRequest } from "../../testing/requests";
 import { previousKeyValues } from "../history/event-log";
@@ -99,7 +99,7 @@ describe("CachedView", () => {
     const { events, supersededRows } = cached.write((session) => session.put(putRequest(keyOf(1), "new")));
     const calls = cached.callsOf(() => {
       const [previous] = previousKeyValues(cached.view, events, cached.store.compactRevision, supersededRows);
-      expect(textOf(previous!.value)).toBe(valueOf(1));
+      expect(decodeUtf8(previous!.value)).toBe(valueOf(1));
     });
     expect(calls).toBe(0);
   });

@@ -1,4 +1,4 @@
-import { copyOf, ScratchMemory } from "@quorate/base";
+import { copyBytes, ScratchMemory } from "@quorate/base";
 import type { RemovedSpan } from "../changes/removed-keys";
 import type { ChangedLatestRow } from "../changes/sorted-rows";
 import type {
@@ -10,7 +10,7 @@ import type {
   RowIterator,
   ScanOptions,
 } from "../model/view";
-import { keyOfName } from "../rows/named-rows";
+import { keyFromBinaryString } from "../rows/named-rows";
 import { CachedScan } from "./cached-scan";
 import type { KeyValueCache } from "./key-value-cache";
 
@@ -23,7 +23,7 @@ export class CachedView implements ReadView {
   readonly values: CachedValues = {
     find: (version) => {
       const value = this.cache.valueOf(version);
-      return value === undefined || this.#isZeroCopy ? value : copyOf(value);
+      return value === undefined || this.#isZeroCopy ? value : copyBytes(value);
     },
     offer: (versions, values) => this.cache.offerValues(versions, values),
   };
@@ -48,7 +48,7 @@ export class CachedView implements ReadView {
   }
 
   get(column: MvccColumn, key: Uint8Array): Uint8Array | undefined {
-    const cached = column === "latest" ? this.cache.rowOf(key) : "unknown";
+    const cached = column === "latest" ? this.cache.getRow(key) : "unknown";
     if (cached !== "unknown") return cached;
     const row = this.engine.get(column, key);
     if (column === "latest" && row !== undefined) this.cache.offerRow(key, row);
@@ -58,7 +58,7 @@ export class CachedView implements ReadView {
   /** Reads several rows. They are not added to the cache, because the callers are writes, which replace these rows next. */
   getMany(column: MvccColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
     if (column !== "latest") return this.engine.getMany(column, keys);
-    const cached = keys.map((key) => this.cache.rowOf(key));
+    const cached = keys.map((key) => this.cache.getRow(key));
     const missedKeys = keys.filter((_key, index) => cached[index] === "unknown");
     const stored = missedKeys.length === 0 ? [] : this.engine.getMany(column, missedKeys);
     let storedIndex = 0;
@@ -86,7 +86,7 @@ export class CachedView implements ReadView {
   /** Applies changes of `latest` to the cache. It must be called for every change before the next read. */
   changed(rows: Iterable<ChangedLatestRow>, removed: readonly RemovedSpan[] = []): void {
     for (const { names } of removed)
-      for (const name of names) this.cache.change(keyOfName(name, SCRATCH_KEY), undefined);
+      for (const name of names) this.cache.change(keyFromBinaryString(name, SCRATCH_KEY), undefined);
     for (const { key, row, largeValue } of rows) this.cache.change(key, row, largeValue);
   }
 }

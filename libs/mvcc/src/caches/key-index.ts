@@ -216,7 +216,7 @@ export class KeyIndex {
 
   #compareWithRecord(key: Uint8Array, address: Address): number {
     const { slabs } = this;
-    return this.#compare(key, slabs.bytesOf(address), slabs.keyStart(address), slabs.keyLength(address), 0);
+    return this.#compare(key, slabs.slabBuffer(address), slabs.keyStart(address), slabs.keyLength(address), 0);
   }
 
   /** Compares the key with `length` bytes of `other` from `start` on. The first `equalLength` bytes of both are equal. */

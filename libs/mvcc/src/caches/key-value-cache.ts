@@ -8,7 +8,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { KeyValue, Revision } from "../model/types";
 import type { ReferringVersion, Row } from "../model/view";
-import { isReferring, modOfLatest, subOfLatest } from "../rows/latest-row";
+import { isReferring, modRevisionOfLatest, subRevisionOfLatest } from "../rows/latest-row";
 import { KeyIndex } from "./key-index";
 import { RecentMisses } from "./recent-misses";
 import { Slabs, type Address } from "./slabs";
@@ -94,7 +94,7 @@ export class KeyValueCache {
   }
 
   /** Returns the key's row of `latest`, `undefined` if the store has no such key, or "unknown" on a cache miss. */
-  rowOf(key: Uint8Array): Uint8Array | undefined | "unknown" {
+  getRow(key: Uint8Array): Uint8Array | undefined | "unknown" {
     if (!this.#index.find(key)) return this.#index.isComplete ? undefined : "unknown";
     this.#slabs.markRead(this.#index.address);
     return this.#slabs.row(this.#index.address);
@@ -249,7 +249,7 @@ export class KeyValueCache {
     if (!this.#index.find(key)) return undefined;
     const { address } = this.#index;
     const row = this.#slabs.row(address);
-    const isSameVersion = modOfLatest(row) === modRevision && isReferring(row) && subOfLatest(row) === value.sub;
+    const isSameVersion = modRevisionOfLatest(row) === modRevision && isReferring(row) && subRevisionOfLatest(row) === value.sub;
     return isSameVersion ? address : undefined;
   }
 
@@ -257,8 +257,8 @@ export class KeyValueCache {
     for (let address = this.#superseded.pop(); address !== undefined; address = this.#superseded.pop()) {
       const row = this.#slabs.row(address);
       this.#supersededByRevision
-        .getOrInsertComputed(modOfLatest(row), () => new Map())
-        .set(subOfLatest(row), address);
+        .getOrInsertComputed(modRevisionOfLatest(row), () => new Map())
+        .set(subRevisionOfLatest(row), address);
     }
     return this.#supersededByRevision.get(modRevision)?.get(value.sub);
   }

@@ -1,11 +1,11 @@
 import { invariant } from "@quorate/base";
 import { PackedKeyValue } from "../model/packed-key-value";
 import {
-  createOfLatest,
+  createRevisionOfLatest,
   isInline,
   LATEST_HEADER_BYTES,
   leaseOfLatest,
-  modOfLatest,
+  modRevisionOfLatest,
   versionOfLatest,
 } from "../rows/latest-row";
 
@@ -126,7 +126,7 @@ export class Slabs {
   }
 
   /** Returns the slab memory that contains a record's key, from {@link keyStart} on. Searches use it, because a view of the key would allocate an object. */
-  bytesOf(address: Address): Buffer {
+  slabBuffer(address: Address): Buffer {
     return this.#slabOf(address).bytes;
   }
 
@@ -167,8 +167,8 @@ export class Slabs {
       rowStart - keyStart,
       valueStart,
       rowEnd + words[wordOffset + 2]! - valueStart,
-      createOfLatest(bytes, rowStart),
-      modOfLatest(bytes, rowStart),
+      createRevisionOfLatest(bytes, rowStart),
+      modRevisionOfLatest(bytes, rowStart),
       versionOfLatest(bytes, rowStart),
       leaseOfLatest(bytes, rowStart),
     );

@@ -1,4 +1,4 @@
-import { binaryString, bytesOfBinaryString, compareBytes } from "@quorate/base";
+import { binaryString, binaryStringToBytes, compareBytes } from "@quorate/base";
 import { isBefore } from "../model/key-range";
 import type { Revision } from "../model/types";
 
@@ -38,8 +38,8 @@ export class RemovedKeys {
   finish(main: Revision): void {
     const names = this.#names;
     if (names.length === 0) return;
-    const first = bytesOfBinaryString(names[0]!);
-    const last = bytesOfBinaryString(names.at(-1)!);
+    const first = binaryStringToBytes(names[0]!);
+    const last = binaryStringToBytes(names.at(-1)!);
     const { lowest = first, highest = last } = this.#bounds ?? {};
     this.#bounds = {
       lowest: compareBytes(first, lowest) < 0 ? first : lowest,

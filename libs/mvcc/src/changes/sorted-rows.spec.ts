@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { SortedRows, type ChangedRow } from "./sorted-rows";
 
 describe("SortedRows", () => {
@@ -15,7 +15,7 @@ describe("SortedRows", () => {
       if (at % 7 === 0) expect(rows.from(key)?.key).toBe(key);
     }
     const names = Array.from({ length: 1000 }, (_none, at) => nameOf(at));
-    const text = (link: { key: Uint8Array } | undefined): string | undefined => link && textOf(link.key);
+    const text = (link: { key: Uint8Array } | undefined): string | undefined => link && decodeUtf8(link.key);
     expect(names.map((name) => text(rows.from(utf8(name))))).toEqual(names);
     expect(names.map((name) => text(rows.from(utf8(`${name}+`))))).toEqual([...names.slice(1), undefined]);
     expect(names.map((name) => text(rows.before(utf8(name))))).toEqual([undefined, ...names.slice(0, -1)]);

@@ -16,7 +16,7 @@ export interface ChangedLatestRow extends ChangedRow {
 }
 
 /** Returns how a change affects the number of keys: 1 if it creates the key, -1 if it deletes it, and otherwise 0. */
-export function differenceOf({ row, stored }: ChangedLatestRow): 1 | 0 | -1 {
+export function keyCountDelta({ row, stored }: ChangedLatestRow): 1 | 0 | -1 {
   if ((row !== undefined) === stored) return 0;
   return stored ? -1 : 1;
 }

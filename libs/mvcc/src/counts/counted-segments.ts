@@ -54,7 +54,7 @@ export class CountedSegments {
   }
 
   /** Returns the segment that contains `key`, if there is one. */
-  at(key: Uint8Array): Segment | undefined {
+  findSegment(key: Uint8Array): Segment | undefined {
     const segment = this.#segments[this.#indexAfter(key) - 1];
     return segment !== undefined && isBefore(key, segment.to) ? segment : undefined;
   }
@@ -121,7 +121,7 @@ export class CountedSegments {
   /** Returns the run of empty segments that begins with the segment of `key`, or with the next one. */
   gapNear(key: Uint8Array): Gap | undefined {
     let index = this.#indexAfter(key) - 1;
-    if (this.at(key)?.count !== 0) index += 1;
+    if (this.findSegment(key)?.count !== 0) index += 1;
     let gap: Gap | undefined;
     for (let next = this.#segments[index]; next?.count === 0; next = this.#segments[(index += 1)]) {
       if (next.to === undefined || (gap !== undefined && !isSameBoundary(gap.to, next.from))) break;
@@ -149,7 +149,7 @@ export class CountedSegments {
   change(key: Uint8Array, countDelta: number, bytesDelta: number): Segment | undefined {
     const last = this.#lastChanged;
     const isInLastSegment = last !== undefined && compareBytes(last.from, key) <= 0 && isBefore(key, last.to);
-    const segment = isInLastSegment ? last : this.at(key);
+    const segment = isInLastSegment ? last : this.findSegment(key);
     if (segment !== undefined) {
       segment.count += countDelta;
       segment.bytes += bytesDelta;

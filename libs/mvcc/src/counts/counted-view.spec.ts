@@ -1,7 +1,7 @@
 import { successorOf, utf8 } from "@quorate/base";
 import * as fc from "fast-check";
 import { CountedView, type CountedViewOptions } from "./counted-view";
-import { liveBytesOf } from "../rows/latest-row";
+import { liveKeyValueBytes } from "../rows/latest-row";
 import { range, rangeSlice } from "../ranges/range";
 import { MvccFixture, type Write } from "../../testing/mvcc-fixture";
 import { deleteRequest, putRequest, rangeRequest, revision } from "../../testing/requests";
@@ -222,7 +222,7 @@ function countInParts(view: ReadView, request: RangeRequest, current: Revision, 
 function bytesIn(view: CountedView): number {
   using rows = view.scan("latest", new Uint8Array(0), undefined);
   let bytes = 0;
-  for (let row = rows.next(); row !== undefined; row = rows.next()) bytes += liveBytesOf(row.key, row.value);
+  for (let row = rows.next(); row !== undefined; row = rows.next()) bytes += liveKeyValueBytes(row.key, row.value);
   return bytes;
 }
 

@@ -1,8 +1,8 @@
 import { KeyCounts, type KeyReader, type KeySize } from "./key-counts";
 import { PastCounts } from "./past-counts";
-import { liveBytesOf } from "../rows/latest-row";
+import { liveKeyValueBytes } from "../rows/latest-row";
 import type { RemovedSpan } from "../changes/removed-keys";
-import { differenceOf, type ChangedLatestRow } from "../changes/sorted-rows";
+import { keyCountDelta, type ChangedLatestRow } from "../changes/sorted-rows";
 import type { Revision } from "../model/types";
 import { PastVersions } from "../ranges/versions";
 import type {
@@ -62,14 +62,14 @@ export class CountedView implements ReadView {
     // A forward scan skips the segments at its start that the counts show to be empty. RocksDB would step over each deleted key there, for
     // as long as it keeps the tombstones.
     const maySkip = column === "latest" && options?.reverse !== true && options?.seeksBack !== true;
-    return this.view.scan(column, maySkip ? this.#currentCounts.startOf(from, to) : from, to, options);
+    return this.view.scan(column, maySkip ? this.#currentCounts.skipEmptySegments(from, to) : from, to, options);
   }
 
   readNamed(column: MvccColumn, scan: NamedScan): NamedRows | undefined {
     return this.view.readNamed?.(column, scan);
   }
 
-  countKeys(from: Uint8Array, to: Uint8Array | undefined, { at, readMax, lastKeys }: CountOptions): KeyCount {
+  countKeys(from: Uint8Array, to: Uint8Array | undefined, { revision: at, readMax, lastKeys }: CountOptions): KeyCount {
     if (at !== undefined) return this.#pastCounts.count(at, from, to, readMax);
     const counted = this.#currentCounts.count(from, to, readMax);
     return lastKeys === undefined ? counted : { ...counted, tail: this.#currentCounts.tail(from, to, lastKeys) };
@@ -102,9 +102,9 @@ export class CountedView implements ReadView {
   changed(rows: Iterable<ChangedLatestRow>, removed: readonly RemovedSpan[] = []): void {
     for (const span of removed) this.#currentCounts.remove(span);
     for (const row of rows) {
-      const countDelta = differenceOf(row);
+      const countDelta = keyCountDelta(row);
       if (countDelta === 1) this.#onKey?.(row.key);
-      const bytesDelta = liveBytesOf(row.key, row.row) - row.liveBytesBefore;
+      const bytesDelta = liveKeyValueBytes(row.key, row.row) - row.liveBytesBefore;
       if (countDelta !== 0 || bytesDelta !== 0) this.#currentCounts.change(row.key, countDelta, bytesDelta);
     }
   }
@@ -135,7 +135,7 @@ export class CountedView implements ReadView {
       next: () => {
         const row = rows.next();
         if (row !== undefined) this.#onKey?.(row.key);
-        return row && { key: row.key, bytes: liveBytesOf(row.key, row.value) };
+        return row && { key: row.key, bytes: liveKeyValueBytes(row.key, row.value) };
       },
       [Symbol.dispose]: () => rows[Symbol.dispose](),
     };

@@ -18,7 +18,7 @@
  * does that in small steps, and also divides segments that have grown. If the segments need too much memory, neighbours are joined. Counts
  * stay exact then, but read more keys.
  */
-import { binaryString, bytesOfBinaryString, compareBytes, EMPTY_BYTES } from "@quorate/base";
+import { binaryString, binaryStringToBytes, compareBytes, EMPTY_BYTES } from "@quorate/base";
 import { CountedSegments, type Amount, type KeySpaceRegion, type Segment } from "./counted-segments";
 import { isBefore } from "../model/key-range";
 import type { RemovedSpan } from "../changes/removed-keys";
@@ -123,7 +123,7 @@ export class KeyCounts {
   }
 
   /** Returns the key at which a scan of the range can start: after the empty segments at its beginning, but before any existing key. */
-  startOf(from: Uint8Array, to: Uint8Array | undefined): Uint8Array {
+  skipEmptySegments(from: Uint8Array, to: Uint8Array | undefined): Uint8Array {
     const gap = this.#segments.gapNear(from);
     if (gap === undefined || !isBefore(gap.from, to)) return from;
     if (isBefore(from, gap.from) && this.#countByReading(from, gap.from, 0).next !== undefined) return from;
@@ -159,8 +159,8 @@ export class KeyCounts {
       for (let index = 0; index < names.length; index += 1) this.#total.bytes -= liveBytes[index]!;
     }
     for (let index = 0; index < names.length;) {
-      const key = bytesOfBinaryString(names[index]!);
-      const segment = this.#segments.at(key);
+      const key = binaryStringToBytes(names[index]!);
+      const segment = this.#segments.findSegment(key);
       const to = segment === undefined ? this.#segments.nextFrom(key) : segment.to;
       const end = to && binaryString(to);
       const first = index;
@@ -184,7 +184,7 @@ export class KeyCounts {
    * @returns False if there was nothing to do.
    */
   refineAround(boundary: Uint8Array, readMax: number): boolean {
-    const segment = this.#segments.at(boundary);
+    const segment = this.#segments.findSegment(boundary);
     if (segment === undefined || !this.#hasGrown(segment) || compareBytes(segment.from, boundary) === 0)
       return false;
     this.#refine({ from: segment.from, to: segment.to, segment }, readMax);
@@ -226,7 +226,7 @@ export class KeyCounts {
     let count = 0;
     let bytes = 0;
     for (let position = from; ;) {
-      const segment = this.#segments.at(position);
+      const segment = this.#segments.findSegment(position);
       if (segment === undefined) {
         const next = this.#segments.nextFrom(position);
         const end = next !== undefined && isBefore(next, to) ? next : to;
@@ -240,7 +240,7 @@ export class KeyCounts {
       if (segment.to === undefined || !isBefore(segment.to, to))
         return { count, bytes, read, next: undefined };
       position = segment.to;
-      if (read >= readMax && this.#segments.at(position) === undefined)
+      if (read >= readMax && this.#segments.findSegment(position) === undefined)
         return { count, bytes, read, next: position };
     }
   }
@@ -251,7 +251,7 @@ export class KeyCounts {
    * @returns How many keys were read.
    */
   #splitAt(boundary: Uint8Array): number {
-    const segment = this.#segments.at(boundary);
+    const segment = this.#segments.findSegment(boundary);
     if (segment === undefined || compareBytes(segment.from, boundary) === 0) return 0;
     const upperParts =
       segment.count === 0

@@ -83,7 +83,7 @@ export class PastCounts {
    *
    * @param countAll Counts the keys from the start of the page on, if that is cheap.
    */
-  listed({ at, from, to, count, next }: ListedKeys, countAll?: () => number | undefined): void {
+  listed({ revision: at, from, to, count, next }: ListedKeys, countAll?: () => number | undefined): void {
     this.#enforceMemoryLimit();
     const { list, key, rank } = this.#checkpointBefore(at, from, to);
     if (!equalBytes(key, from)) return;

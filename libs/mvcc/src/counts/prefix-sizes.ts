@@ -1,6 +1,6 @@
-import { afterPrefix, compareBytes, copyOf, successorOf } from "@quorate/base";
+import { afterPrefix, compareBytes, copyBytes, successorOf } from "@quorate/base";
 import type { CountedView } from "./counted-view";
-import { liveBytesOf } from "../rows/latest-row";
+import { liveKeyValueBytes } from "../rows/latest-row";
 
 /** A prefix or a single key, with the bytes of its keys and current values. */
 export interface PartSize {
@@ -76,7 +76,7 @@ function* measurePartContaining(view: CountedView, key: Uint8Array, prefix: Uint
   // The slash at the beginning of "/registry/pods" divides nothing.
   const slash = key.indexOf(SLASH, Math.max(prefix.length, 1));
   if (slash !== -1) return yield* measure(view, key.subarray(0, slash + 1));
-  const bytes = liveBytesOf(key, view.get("latest", key));
+  const bytes = liveKeyValueBytes(key, view.get("latest", key));
   yield SEEK_ROWS;
   return { name: key, isPrefix: false, keys: 1, bytes };
 }
@@ -99,5 +99,5 @@ function* measure(view: CountedView, name: Uint8Array): Steps<PartSize> {
 function firstKey(view: CountedView, from: Uint8Array, to: Uint8Array | undefined): Uint8Array | undefined {
   using rows = view.scan("latest", from, to, { keysOnly: true, expect: 1 });
   const row = rows.next();
-  return row && copyOf(row.key);
+  return row && copyBytes(row.key);
 }

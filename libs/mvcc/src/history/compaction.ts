@@ -1,6 +1,6 @@
-import { copyOf, EMPTY_BYTES } from "@quorate/base";
+import { copyBytes, EMPTY_BYTES } from "@quorate/base";
 import { firstEventRow } from "./event-log";
-import { decodeEventRow, eventRowKey, holdsValue, supersededValueOf } from "../rows/event-row";
+import { decodeEventRow, eventRowKey, holdsValue, readSupersededValueLocation } from "../rows/event-row";
 import { SupersededVersions } from "./superseded-versions";
 import type { Revision } from "../model/types";
 import type { ReadView, ScanOptions, WriteBatch } from "../model/view";
@@ -75,7 +75,7 @@ export function compactEvents(
   let freedBytes = 0;
   const versions = new SupersededVersions(view, inlineBytesMax);
   const stopAt = (row: Uint8Array, finishedEvents: number): CompactionStep => {
-    return { progress: { done, target, row: copyOf(row), finishedEvents }, freedBytes };
+    return { progress: { done, target, row: copyBytes(row), finishedEvents }, freedBytes };
   };
 
   const end = eventRowKey((target + 1) as Revision, 0);
@@ -95,7 +95,7 @@ export function compactEvents(
         if (work >= budget) return stopAt(row.key, index);
         work += 1;
         if (event.main <= done || event.supersededRevision === 0) continue;
-        const version = versions.take(events, index, supersededValueOf(row.value));
+        const version = versions.take(events, index, readSupersededValueLocation(row.value));
         for (const [column, key] of version.rows) batch.del(column, key);
         freedBytes += version.bytes;
         // Rows that the event names without a lookup are covered by its own unit of work. If they counted extra, the compaction of small
@@ -116,7 +116,7 @@ export function compactEvents(
   } finally {
     rows[Symbol.dispose]();
   }
-  const row = copyOf(firstEventRow(view, target));
+  const row = copyBytes(firstEventRow(view, target));
   return { progress: { done: target, target, row, finishedEvents: 0 }, freedBytes };
 }
 

@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { previousKeyValue, previousKeyValues, readEvents } from "./event-log";
 import { MvccFixture } from "../../testing/mvcc-fixture";
 import { deleteRequest, putRequest, revision } from "../../testing/requests";
@@ -7,7 +7,7 @@ import type { Event } from "../model/types";
 function transcript(events: Iterable<Event>): string[] {
   return [...events].map(
     ({ kind, main, sub, kv, supersededRevision }) =>
-      `${main}.${sub} ${kind} ${textOf(kv.key)} was ${supersededRevision}`,
+      `${main}.${sub} ${kind} ${decodeUtf8(kv.key)} was ${supersededRevision}`,
   );
 }
 
@@ -83,7 +83,7 @@ describe("previousKeyValue", () => {
     const store = written();
     const found = [...readEvents(store, revision(2))].map((event) => {
       const before = previousKeyValue(store, event, revision(-1));
-      return before === undefined ? "-" : `${textOf(before.value)}@${before.modRevision}`;
+      return before === undefined ? "-" : `${decodeUtf8(before.value)}@${before.modRevision}`;
     });
     expect(found).toEqual(["-", "-", "-", "1@2", "4@4", "2@3", "-"]);
   });

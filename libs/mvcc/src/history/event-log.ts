@@ -1,7 +1,7 @@
-import { copyOf, EMPTY_BYTES, successorOf } from "@quorate/base";
+import { copyBytes, EMPTY_BYTES, successorOf } from "@quorate/base";
 import { decodeEventRow, eventRowKey } from "../rows/event-row";
 import { historyKey } from "../rows/history-row";
-import { versionInHistory, versionInLatest, withValues } from "../rows/stored-version";
+import { decodeHistoryVersion, decodeLatestVersion, withValues } from "../rows/stored-version";
 import type { Event, KeyValue, Revision, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
 
@@ -85,9 +85,9 @@ export function previousKeyValues(
   const versions = events.map((event, index): StoredVersion | undefined => {
     if (!hasPrevious(event, compactRevision)) return undefined;
     const latest = supersededRows[index];
-    if (latest !== undefined) return versionInLatest(event.kv.key, latest);
+    if (latest !== undefined) return decodeLatestVersion(event.kv.key, latest);
     const row = rows[cursor++];
-    return row && versionInHistory(event.kv.key, event.supersededRevision, copyOf(row));
+    return row && decodeHistoryVersion(event.kv.key, event.supersededRevision, copyBytes(row));
   });
   const previous = withValues(
     view,

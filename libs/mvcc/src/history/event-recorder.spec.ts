@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { EventRecorder } from "./event-recorder";
 import { decodeEventRow, EventFormatError, eventRow, eventRowKey, tombstone } from "../rows/event-row";
 import { lease, revision } from "../../testing/requests";
@@ -96,7 +96,7 @@ describe("decodeEventRow", () => {
   it("refuses a truncated row", () => {
     const [{ key, row }] = rowsOf(1 << 20, [SUPERSEDING]) as [{ key: Uint8Array; row: Uint8Array }];
     expect(() => decodeEventRow(key, row.subarray(0, row.length - 1))).toThrow("a stored row is complete");
-    expect(textOf(decodeEventRow(key, row)[0]!.kv.value)).toBe("value");
+    expect(decodeUtf8(decodeEventRow(key, row)[0]!.kv.value)).toBe("value");
     expect(decodeEventRow(key, eventRow(new Uint8Array(0)))).toEqual([]);
   });
 });

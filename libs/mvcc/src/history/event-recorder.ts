@@ -5,7 +5,7 @@ import {
   encodeEvent,
   eventRowKey,
   HEAD_BYTES_MAX,
-  headBytesOf,
+  eventRowHeaderBytes,
   writeHead,
 } from "../rows/event-row";
 import type { Event, Revision, ValueLocation } from "../model/types";
@@ -131,7 +131,7 @@ export class EventRecorder {
       const link = holdsValue ? supersededValue : undefined;
       // The header overwrites the end of the previous row, which the batch has already copied. This saves a copy of each value.
       const value = this.#writer.view(
-        offset - headBytesOf(link),
+        offset - eventRowHeaderBytes(link),
         rows[index + 1]?.offset ?? this.#writer.length,
       );
       writeHead(value, holdsValue, link);

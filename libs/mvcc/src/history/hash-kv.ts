@@ -3,10 +3,10 @@ import { ByteWriter } from "../rows/byte-writer";
 import { firstEventRow } from "./event-log";
 import { decodeEventRow } from "../rows/event-row";
 import { LateValuesCrc } from "./late-values-crc";
-import { modOfHistoryKey, prefixOfHistoryKey, userKeyOfPrefix } from "../rows/history-row";
-import { modOfLatest } from "../rows/latest-row";
+import { modRevisionOfHistoryKey, prefixOfHistoryKey, userKeyOfPrefix } from "../rows/history-row";
+import { modRevisionOfLatest } from "../rows/latest-row";
 import { writeAfterValue, writeBeforeValue, writeTombstone } from "../rows/stored-key-value";
-import { versionInHistory, versionInLatest } from "../rows/stored-version";
+import { decodeHistoryVersion, decodeLatestVersion } from "../rows/stored-version";
 import { UnreadValue } from "../model/unread-value";
 import type { Event, Revision, StoredVersion } from "../model/types";
 import { VersionRows, type VersionRow } from "../rows/version-rows";
@@ -31,7 +31,7 @@ const HASHED_BYTES_MIN = 16 * 1024;
 const RETAINED_BUFFER_BYTES_MAX = 1 << 20;
 
 /** The cost of a row, in the unit of {@link IncrementalHash.step}. */
-export function workOf(row: Row): number {
+export function rowWork(row: Row): number {
   return 1 + workToRead(row.value.length);
 }
 
@@ -122,17 +122,17 @@ export class KeyValueHash implements HashRun {
     const revision = Math.min(this.#compactRevision, this.#upTo);
     if (latest !== undefined && (pastKey === undefined || compareBytes(latest.key, pastKey) < 0)) {
       // If the value is separate, the version is hashed with its row of `history`.
-      const isRetained = !isSeparate(latest.value) && modOfLatest(latest.value) <= revision;
-      if (isRetained) this.#add(versionInLatest(latest.key, latest.value), 0);
+      const isRetained = !isSeparate(latest.value) && modRevisionOfLatest(latest.value) <= revision;
+      if (isRetained) this.#add(decodeLatestVersion(latest.key, latest.value), 0);
       this.#latestRow = this.#latest.next();
-      return workOf(latest);
+      return rowWork(latest);
     }
     const { key, value, superseding } = past!;
-    const mod = modOfHistoryKey(key);
+    const mod = modRevisionOfHistoryKey(key);
     const isRetained = mod <= revision && superseding > this.#compactRevision;
-    if (isRetained) this.#add(versionInHistory(pastKey!, mod, value), 0);
+    if (isRetained) this.#add(decodeHistoryVersion(pastKey!, mod, value), 0);
     this.#historyRow = this.#history.next();
-    return workOf(past!);
+    return rowWork(past!);
   }
 
   /**
@@ -147,7 +147,7 @@ export class KeyValueHash implements HashRun {
       if (row === undefined) return 0;
       this.#events = decodeEventRow(row.key, row.value);
       this.#eventIndex = 0;
-      return workOf(row);
+      return rowWork(row);
     }
     if (event.main > this.#upTo) return 0;
     this.#eventIndex += 1;

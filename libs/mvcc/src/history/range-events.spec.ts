@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { MvccFixture, type Write } from "../../testing/mvcc-fixture";
-import { layoutOf, separateLargeValues } from "../../testing/old-layouts";
+import { layoutOfFormat, separateLargeValues } from "../../testing/old-layouts";
 import { deleteRequests, putRequests } from "../../testing/request-arbitraries";
 import { deleteRequest, putRequest, revision } from "../../testing/requests";
 import { rangeContains } from "../model/key-range";
@@ -101,7 +101,7 @@ describe("readRangeEvents", () => {
     await fc.assert(
       fc.property(scenes, ({ batches, format, rowBytesMax, compactAt, restarts, reads }) => {
         const store = new Store(rowBytesMax);
-        store.layout = layoutOf(format, INLINE_BYTES_MAX);
+        store.layout = layoutOfFormat(format, INLINE_BYTES_MAX);
         if (format === 4) store.layout = { ...store.layout, inlineBytesMax: 1, updatedInlineBytesMax: 0 };
         for (const batch of batches) store.apply(...batch);
         if (format === 2) {
@@ -134,7 +134,7 @@ describe("readRangeEvents", () => {
   }
   const NAMESPACE = [{ key: utf8("n7/"), rangeEnd: utf8("n70") }];
   const shown = (events: readonly Event[]): string[] =>
-    events.map(({ kind, kv }) => `${kind} ${textOf(kv.key)}`);
+    events.map(({ kind, kv }) => `${kind} ${decodeUtf8(kv.key)}`);
 
   it("reads the values of a namespace, and only a few others", () => {
     const store = namespaces();

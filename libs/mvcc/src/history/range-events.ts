@@ -7,22 +7,22 @@
  */
 import { binaryString, successorOf } from "@quorate/base";
 import { KeyIntervals, NO_END } from "../model/key-intervals";
-import { isSingleKey, upperEndOf } from "../model/key-range";
+import { isSingleKey, upperBound } from "../model/key-range";
 import type { Event, KeyRange, Revision, StoredVersion } from "../model/types";
 import type { ReadView, Row } from "../model/view";
 import { tombstone } from "../rows/event-row";
 import {
   historyAfterPrefix,
-  historyBytesOf,
+  historyRowBytes,
   historyPrefix,
   isReferringHistory,
-  modOfHistoryKey,
+  modRevisionOfHistoryKey,
   prefixOfHistoryKey,
-  supersedingOf,
+  readSupersedingRevision,
   userKeyOfPrefix,
 } from "../rows/history-row";
-import { isReferring, modOfLatest, referenceOf } from "../rows/latest-row";
-import { versionInHistory, versionInLatest, withValues } from "../rows/stored-version";
+import { isReferring, modRevisionOfLatest, readValueReference } from "../rows/latest-row";
+import { decodeHistoryVersion, decodeLatestVersion, withValues } from "../rows/stored-version";
 import { readEvents } from "./event-log";
 import type { SimpleRevisions } from "./simple-revisions";
 
@@ -87,7 +87,7 @@ export function* readRangeEvents(
     if (mayTryVersions && skipped >= skippedEventsMin && areVersionsComplete) {
       mayTryVersions = false;
       const search = new RangeChanges(view, event.main, rowsMax);
-      const changes = search.of(ranges!);
+      const changes = search.collect(ranges!);
       onWork(search.readRows);
       reconstructed = changes && { changes, at: event };
       if (reconstructed !== undefined) break;
@@ -158,7 +158,7 @@ class RangeChanges {
    *
    * @returns `undefined` if the ranges have too many rows, or rows of state format 2.
    */
-  of(ranges: readonly KeyRange[]): readonly Change[] | undefined {
+  collect(ranges: readonly KeyRange[]): readonly Change[] | undefined {
     if (ranges.length * ROWS_PER_RANGE > this.#rowsLeft) return undefined;
     this.#rowsLeft -= ranges.length * ROWS_PER_RANGE;
     for (const range of ranges) {
@@ -178,9 +178,9 @@ class RangeChanges {
     using rows = this.view.scan("latest", from, to);
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       if (!this.#chargeRow(row)) return false;
-      if (modOfLatest(row.value) < this.from) continue;
-      const sub = isReferring(row.value) ? referenceOf(row.value).sub : undefined;
-      this.#addPut(versionInLatest(row.key, row.value), sub);
+      if (modRevisionOfLatest(row.value) < this.from) continue;
+      const sub = isReferring(row.value) ? readValueReference(row.value).sub : undefined;
+      this.#addPut(decodeLatestVersion(row.key, row.value), sub);
     }
     return true;
   }
@@ -189,14 +189,14 @@ class RangeChanges {
     using rows = this.view.scan("history", historyPrefix(from), to && historyPrefix(to));
     let olderRows = 0;
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
-      const superseding = supersedingOf(row.value);
+      const superseding = readSupersedingRevision(row.value);
       if (superseding === 0 || !this.#chargeRow(row)) return false;
       const prefix = prefixOfHistoryKey(row.key);
       if (superseding >= this.from) {
-        const mod = modOfHistoryKey(row.key);
-        const version = versionInHistory(userKeyOfPrefix(prefix), mod, row.value);
+        const mod = modRevisionOfHistoryKey(row.key);
+        const version = decodeHistoryVersion(userKeyOfPrefix(prefix), mod, row.value);
         this.#addSuperseded(version, superseding);
-        const sub = isReferringHistory(row.value) ? referenceOf(row.value).sub : undefined;
+        const sub = isReferringHistory(row.value) ? readValueReference(row.value).sub : undefined;
         if (mod >= this.from) this.#addPut(version, sub);
       } else olderRows += 1;
       if (olderRows < OLDER_ROWS_BEFORE_SEEK) continue;
@@ -238,7 +238,7 @@ function* toEvents(view: ReadView, changes: readonly Change[]): Generator<ReadEv
       sub,
       kv: version === undefined ? tombstone(key, main) : puts.next().value!,
       supersededRevision: superseded?.modRevision ?? (0 as Revision),
-      historyBytes: superseded === undefined ? 0 : historyBytesOf(key, superseded.value.length),
+      historyBytes: superseded === undefined ? 0 : historyRowBytes(key, superseded.value.length),
     };
     yield { event, isWanted: true };
   }
@@ -246,7 +246,7 @@ function* toEvents(view: ReadView, changes: readonly Change[]): Generator<ReadEv
 
 /** The excluded end of a range; `undefined` if there is none. */
 function exclusiveEnd(range: KeyRange): Uint8Array | undefined {
-  return isSingleKey(range) ? successorOf(range.key) : upperEndOf(range);
+  return isSingleKey(range) ? successorOf(range.key) : upperBound(range);
 }
 
 function toIntervals(ranges: readonly KeyRange[]): KeyIntervals {

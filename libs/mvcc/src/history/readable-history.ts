@@ -1,9 +1,9 @@
 import { decodeEventRow, holdsValue } from "../rows/event-row";
-import { modOfHistoryKey, prefixOfHistoryKey, supersedingOf, userKeyOfPrefix } from "../rows/history-row";
-import { modOfLatest } from "../rows/latest-row";
-import { versionInHistory, versionInLatest } from "../rows/stored-version";
+import { modRevisionOfHistoryKey, prefixOfHistoryKey, readSupersedingRevision, userKeyOfPrefix } from "../rows/history-row";
+import { modRevisionOfLatest } from "../rows/latest-row";
+import { decodeHistoryVersion, decodeLatestVersion } from "../rows/stored-version";
 import type { Event, KeyValue, Revision, StoredVersion } from "../model/types";
-import { isSeparate, supersedingOfEnd, isEndRowKey } from "../migrations/separate-values";
+import { isSeparate, decodeEndRow, isEndRowKey } from "../migrations/separate-values";
 
 /*
  * Finds the readable data of a store, one row at a time. The versions that were readable at the compact revision are in `latest` and
@@ -19,16 +19,16 @@ import { isSeparate, supersedingOfEnd, isEndRowKey } from "../migrations/separat
  * @param compactRevision -1 if the store was never compacted, so that `event` has everything.
  * @returns `undefined` also if the value is separate. The version is then in `history`.
  */
-export function keptInLatest(
+export function retainedLatestVersion(
   key: Uint8Array,
   row: Uint8Array,
   compactRevision: Revision,
 ): StoredVersion | undefined {
-  return !isSeparate(row) && modOfLatest(row) <= compactRevision ? versionInLatest(key, row) : undefined;
+  return !isSeparate(row) && modRevisionOfLatest(row) <= compactRevision ? decodeLatestVersion(key, row) : undefined;
 }
 
 /** Selects the versions in `history` that were readable at the compact revision. Rows must come in order, because an end row belongs to the version before it. */
-export class KeptInHistory {
+export class RetainedHistoryFilter {
   /** A version whose end row may be the next row. */
   #pending: StoredVersion | undefined;
 
@@ -39,16 +39,16 @@ export class KeptInHistory {
    */
   add(rowKey: Uint8Array, row: Uint8Array, compactRevision: Revision): readonly StoredVersion[] {
     if (isEndRowKey(rowKey)) {
-      const retained = supersedingOfEnd(row) > compactRevision ? this.end() : [];
+      const retained = decodeEndRow(row) > compactRevision ? this.end() : [];
       this.#pending = undefined;
       return retained;
     }
     const previous = this.end();
-    const mod = modOfHistoryKey(rowKey);
+    const mod = modRevisionOfHistoryKey(rowKey);
     if (mod > compactRevision) return previous;
-    const superseding = supersedingOf(row);
+    const superseding = readSupersedingRevision(row);
     if (superseding !== 0 && superseding <= compactRevision) return previous;
-    const kv = versionInHistory(userKeyOfPrefix(prefixOfHistoryKey(rowKey)), mod, row);
+    const kv = decodeHistoryVersion(userKeyOfPrefix(prefixOfHistoryKey(rowKey)), mod, row);
     if (superseding !== 0) return [...previous, kv];
     this.#pending = kv;
     return previous;

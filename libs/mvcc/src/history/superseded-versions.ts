@@ -1,13 +1,13 @@
 import { binaryString } from "@quorate/base";
 import { eventRowKey } from "../rows/event-row";
 import {
-  historyBytesOf,
+  historyRowBytes,
   historyKey,
   isReferringHistory,
-  modOfHistoryKey,
-  supersedingOf,
+  modRevisionOfHistoryKey,
+  readSupersedingRevision,
 } from "../rows/history-row";
-import { REFERENCE_BYTES, referenceOf } from "../rows/latest-row";
+import { REFERENCE_BYTES, readValueReference } from "../rows/latest-row";
 import type { Event, ValueLocation } from "../model/types";
 import type { MvccColumn, ReadView } from "../model/view";
 import { endRowKey, END_ROW_BYTES } from "../migrations/separate-values";
@@ -66,7 +66,7 @@ export class SupersededVersions {
   /** True if the value may be large, or the event lacks the size, as the second change of a key within a revision does. */
   #needsLookup({ kv, supersededRevision, historyBytes }: Event): boolean {
     if (supersededRevision === 0) return false;
-    return historyBytes === 0 || historyBytes > historyBytesOf(kv.key, this.inlineBytesMax);
+    return historyBytes === 0 || historyBytes > historyRowBytes(kv.key, this.inlineBytesMax);
   }
 
   #lookUp(events: readonly Event[], from: number): void {
@@ -101,7 +101,7 @@ function rowsFromEvent(
     return { rows: [["history", key]], bytes: historyBytes, readBytes: 0 };
   const { sub, rowBytes } = value;
   const rows = [["history", key] as const, ["event", eventRowKey(supersededRevision, sub)] as const];
-  return { rows, bytes: historyBytesOf(kv.key, REFERENCE_BYTES) + rowBytes, readBytes: 0 };
+  return { rows, bytes: historyRowBytes(kv.key, REFERENCE_BYTES) + rowBytes, readBytes: 0 };
 }
 
 /**
@@ -114,12 +114,12 @@ function rowsFromHistory(key: Uint8Array, row: Uint8Array | undefined): Supersed
   const readBytes = row.length;
   const bytes = key.length + row.length;
   if (isReferringHistory(row)) {
-    const { sub, rowBytes } = referenceOf(row);
-    const eventKey = eventRowKey(modOfHistoryKey(key), sub);
+    const { sub, rowBytes } = readValueReference(row);
+    const eventKey = eventRowKey(modRevisionOfHistoryKey(key), sub);
     const rows = [["history", key] as const, ["event", eventKey] as const];
     return { rows, bytes: bytes + rowBytes, readBytes };
   }
-  if (supersedingOf(row) !== 0) return { rows: [["history", key]], bytes, readBytes };
+  if (readSupersedingRevision(row) !== 0) return { rows: [["history", key]], bytes, readBytes };
   const end = endRowKey(key);
   const rows = [["history", key] as const, ["history", end] as const];
   return { rows, bytes: bytes + end.length + END_ROW_BYTES, readBytes };

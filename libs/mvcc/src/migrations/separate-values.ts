@@ -30,7 +30,7 @@ export function separateValueBytes(latest: Uint8Array): number {
 }
 
 /** Converts a row of `latest` with an inline value to the form whose value is in `history`. */
-export function separateLatestOf(inline: Uint8Array): Uint8Array {
+export function toSeparateLatestRow(inline: Uint8Array): Uint8Array {
   const row = new Uint8Array(HEADER_BYTES + NUMBER_BYTES);
   row.set(inline.subarray(0, HEADER_BYTES));
   row[VERSION_OFFSET] = SEPARATE_VALUE_FLAG;
@@ -57,6 +57,6 @@ export function encodeEnd(superseding: Revision, memory: Allocator): Uint8Array 
   return row;
 }
 
-export function supersedingOfEnd(row: Uint8Array): Revision {
+export function decodeEndRow(row: Uint8Array): Revision {
   return readUint64(row, 0) as Revision;
 }

@@ -7,7 +7,7 @@ export function isSingleKey(range: KeyRange): boolean {
 }
 
 /** The excluded upper end of a range of several keys; `undefined` if there is none. */
-export function upperEndOf(range: KeyRange): Uint8Array | undefined {
+export function upperBound(range: KeyRange): Uint8Array | undefined {
   const end = range.rangeEnd;
   if (end === undefined || end.length === 0 || (end.length === 1 && end[0] === 0)) return undefined;
   return end;
@@ -15,7 +15,7 @@ export function upperEndOf(range: KeyRange): Uint8Array | undefined {
 
 /** True if no key can be in the range: its end is not after its start. */
 export function isEmptyRange(range: KeyRange): boolean {
-  const end = upperEndOf(range);
+  const end = upperBound(range);
   return end !== undefined && compareBytes(end, range.key) <= 0;
 }
 
@@ -32,6 +32,6 @@ export function rangeContains(range: KeyRange, key: Uint8Array): boolean {
   const order = compareBytes(key, range.key);
   if (isSingleKey(range)) return order === 0;
   if (order < 0) return false;
-  const end = upperEndOf(range);
+  const end = upperBound(range);
   return end === undefined || compareBytes(key, end) < 0;
 }

@@ -1,4 +1,4 @@
-import { compareOf, putRequest, rangeRequest, txnRequest } from "../../testing/requests";
+import { compareRequest, putRequest, rangeRequest, txnRequest } from "../../testing/requests";
 import { isReadOnlyTxn, isSerializableTxn } from "./txn-kind";
 import type { RequestOp } from "./types";
 
@@ -6,7 +6,7 @@ const read = (serializable: boolean): RequestOp => ({
   kind: "range",
   request: rangeRequest("a", undefined, { serializable }),
 });
-const compare = [compareOf("a", { kind: "version", operand: 0 })];
+const compare = [compareRequest("a", { kind: "version", operand: 0 })];
 
 describe("a transaction", () => {
   it("is read-only if both branches hold only ranges", () => {

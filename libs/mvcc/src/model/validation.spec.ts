@@ -1,6 +1,6 @@
 import {
   deleteRequest,
-  compareOf,
+  compareRequest,
   lease,
   putRequest,
   rangeRequest,
@@ -59,7 +59,7 @@ describe("the limit for keys", () => {
   it("lets a longer key be read, compared and deleted", () => {
     expect(validateRange(rangeRequest(tooLong))).toBeUndefined();
     expect(validateDeleteRange(deleteRequest(tooLong))).toBeUndefined();
-    const compare = [compareOf(tooLong, { kind: "version", operand: 0 })];
+    const compare = [compareRequest(tooLong, { kind: "version", operand: 0 })];
     expect(codeOf({ compare, success: [get(tooLong), del(tooLong, `${tooLong}z`)] })).toBeUndefined();
   });
 });
@@ -68,7 +68,7 @@ describe("validation of a transaction", () => {
   it("limits its longest list, and nested lists to the rest", () => {
     expect(codeOf({ success: [get("a"), get("a"), get("a")] }, 2)).toBe("too-many-operations");
     expect(codeOf({ failure: [get("a"), get("a"), get("a")] }, 2)).toBe("too-many-operations");
-    const compare = compareOf("a", { kind: "version", operand: 0 });
+    const compare = compareRequest("a", { kind: "version", operand: 0 });
     expect(codeOf({ compare: [compare, compare, compare] }, 2)).toBe("too-many-operations");
     expect(codeOf({ success: [nested([get("a"), get("b")])] }, 2)).toBe("too-many-operations");
     expect(codeOf({ success: [nested([get("a"), get("b")])] }, 3)).toBeUndefined();
@@ -78,7 +78,7 @@ describe("validation of a transaction", () => {
   });
 
   it("checks the number of operations, then compares, then operations, then duplicate keys", () => {
-    const noKey = compareOf("", { kind: "version", operand: 0 });
+    const noKey = compareRequest("", { kind: "version", operand: 0 });
     expect(codeOf({ compare: [noKey], success: [get("a"), get("a")] }, 1)).toBe("too-many-operations");
     expect(codeOf({ compare: [noKey], success: [{ kind: "none" }] })).toBe("key-not-provided");
     expect(codeOf({ success: [{ kind: "none" }], failure: [get("")] })).toBe("empty-operation");

@@ -43,7 +43,7 @@ export interface CachedValues {
 
 /** The keys that one page of a paginated list has covered. */
 export interface ListedKeys {
-  readonly at: Revision;
+  readonly revision: Revision;
   /** True if the page was read at the newest revision of the view. */
   readonly isCurrent: boolean;
   readonly from: Uint8Array;
@@ -74,7 +74,7 @@ export interface NamedRows {
 
 export interface CountOptions {
   /** The past revision at which to count. `undefined` means the current keys, in `latest`. */
-  readonly at?: Revision | undefined;
+  readonly revision?: Revision | undefined;
   /** Stops after about this many read keys. */
   readonly readMax: number;
   /** If set, the result's `tail` locates this many keys at the end of the range. */

@@ -1,18 +1,18 @@
 import { assertNever, invariant } from "@quorate/base";
-import { historyBytesOf } from "../rows/history-row";
+import { historyRowBytes } from "../rows/history-row";
 import {
   encodeLatest,
   encodeReferringLatest,
   isReferring,
-  modOfLatest,
-  referenceOf,
+  modRevisionOfLatest,
+  readValueReference,
   valueBytesOfLatest,
   valueOfLatest,
 } from "../rows/latest-row";
 import { mainOfEventRowKey, subOfEventRowKey, valueRowBytes } from "../rows/event-row";
 import { isBefore } from "../model/key-range";
 import type { BatchCost } from "../changes/merged-rows";
-import { differenceOf, SortedRows, type ChangedLatestRow, type ChangedRow } from "../changes/sorted-rows";
+import { keyCountDelta, SortedRows, type ChangedLatestRow, type ChangedRow } from "../changes/sorted-rows";
 import type { KeyValue, Revision, ValueLocation } from "../model/types";
 import { VALUE_LAYOUT } from "../rows/value-layout";
 import type { MvccColumn, WriteBatch } from "../model/view";
@@ -103,17 +103,17 @@ export class BatchChanges {
     entry.supersededValue = undefined;
     if (entry.changedIn === main) {
       // A version that begins and ends within `main` is never visible, so it gets no row.
-      if (row !== undefined && isReferring(row)) entry.droppedSub = referenceOf(row).sub;
+      if (row !== undefined && isReferring(row)) entry.droppedSub = readValueReference(row).sub;
       return;
     }
     invariant(entry.changedIn < main, "revisions of a key only rise", { changedIn: entry.changedIn, main });
     entry.changedIn = main;
-    entry.supersededRevision = row === undefined ? (0 as Revision) : modOfLatest(row);
+    entry.supersededRevision = row === undefined ? (0 as Revision) : modRevisionOfLatest(row);
     entry.supersededRow = row;
     if (row === undefined) return;
     if (this.layout.linksValues && !isSeparate(row))
-      entry.supersededValue = isReferring(row) ? referenceOf(row) : INLINE_LOCATION;
-    entry.historyBytes = historyBytesOf(entry.key, valueBytesOfLatest(row));
+      entry.supersededValue = isReferring(row) ? readValueReference(row) : INLINE_LOCATION;
+    entry.historyBytes = historyRowBytes(entry.key, valueBytesOfLatest(row));
     this.#history.add(new SupersededRow(entry.key, row, main, isWritten));
   }
 
@@ -167,16 +167,16 @@ export class BatchChanges {
   }
 
   /** Returns the net number of keys that the changes add to a range. It may be negative. */
-  growthOf(from: Uint8Array, to: Uint8Array | undefined): number {
+  keyCountDelta(from: Uint8Array, to: Uint8Array | undefined): number {
     let growth = 0;
     for (let link = this.#latest.from(from); link !== undefined && isBefore(link.key, to); link = link.next) {
-      growth += differenceOf(link.change);
+      growth += keyCountDelta(link.change);
       this.cost.rows += 1;
     }
     return growth;
   }
 
-  rowsOf(column: MvccColumn): SortedRows<ChangedRow> {
+  changedRows(column: MvccColumn): SortedRows<ChangedRow> {
     switch (column) {
       case "latest":
         return this.#latest;

@@ -4,8 +4,8 @@
  * Such a command may delete millions of keys, and a `LatestEntry` for each would take more memory than the keys themselves. So only the first keys of a batch get entries. The others are deleted in bulk: their deletions go straight into the engine's batch, and only their binary strings are kept. If a later command of the batch touches such a key, its entry is created then (*materialized*). Both paths write the same rows.
  */
 import { ScratchMemory, successorOf } from "@quorate/base";
-import { liveBytesOf } from "../rows/latest-row";
-import { keyOfName, readNamed } from "../rows/named-rows";
+import { liveKeyValueBytes } from "../rows/latest-row";
+import { keyFromBinaryString, readNamed } from "../rows/named-rows";
 import type { Revision } from "../model/types";
 import type { MvccColumn, ReadView, WriteBatch } from "../model/view";
 import type { BatchChanges } from "./batch-changes";
@@ -67,8 +67,8 @@ export class BatchDeletions {
   #tryDeleteWithEntries(names: readonly string[], deletion: Deletion): boolean {
     if (names.length > this.#entryDeletionsLeft) return false;
     this.#deletedKeys += names.length;
-    const keys = names.map((name) => keyOfName(name, ROWS));
-    this.dependencies.entries.forEachOf(keys, deletion.entry);
+    const keys = names.map((name) => keyFromBinaryString(name, ROWS));
+    this.dependencies.entries.forEachEntry(keys, deletion.entry);
     return true;
   }
 
@@ -98,7 +98,7 @@ export class BatchDeletions {
       const { names, values, isLast } = readNamed<MvccColumn>(isChanged ? overlay : base, "latest", scan);
       if (!isChanged) changes.cost.rows += names.length;
       if (!this.#tryDeleteWithEntries(names, deletion)) this.#deleteInBulk(names, values, deletion);
-      next = isLast ? undefined : successorOf(keyOfName(names.at(-1)!, SCRATCH_USER_KEY));
+      next = isLast ? undefined : successorOf(keyFromBinaryString(names.at(-1)!, SCRATCH_USER_KEY));
     }
     entries.removed.finish(deletion.main);
     return next;
@@ -116,7 +116,7 @@ export class BatchDeletions {
     for (let row = rows.next(); row !== undefined; row = rows.next(), rowsLeft -= 1) {
       if (rowsLeft === 0) return row.key;
       this.#deletedKeys += 1;
-      deletion.entry(this.dependencies.entries.ofScanned(row));
+      deletion.entry(this.dependencies.entries.getOrCreateFromRow(row));
     }
     return undefined;
   }
@@ -128,16 +128,16 @@ export class BatchDeletions {
    */
   #deleteInBulk(names: readonly string[], scanned: readonly Uint8Array[], deletion: Deletion): void {
     const { base, entries } = this.dependencies;
-    const first = keyOfName(names[0]!, ROWS);
-    const last = keyOfName(names.at(-1)!, ROWS);
+    const first = keyFromBinaryString(names[0]!, ROWS);
+    const last = keyFromBinaryString(names.at(-1)!, ROWS);
     const mayBeRemoved = entries.removed.overlaps(first, successorOf(last));
     const missing: Uint8Array[] = [];
     const entriesOrRows: (LatestEntry | Uint8Array | undefined)[] = [];
     for (let index = 0; index < names.length; index += 1) {
       const name = names[index]!;
-      const entry = mayBeRemoved ? entries.known(name, keyOfName(name, ROWS)) : entries.named(name);
+      const entry = mayBeRemoved ? entries.known(name, keyFromBinaryString(name, ROWS)) : entries.named(name);
       const row = entry ?? scanned[index];
-      if (row === undefined) missing.push(keyOfName(name, ROWS));
+      if (row === undefined) missing.push(keyFromBinaryString(name, ROWS));
       entriesOrRows.push(row);
     }
     const rows = missing.length === 0 ? [] : base.getMany("latest", missing);
@@ -151,9 +151,9 @@ export class BatchDeletions {
 
   #deleteStored(name: string, row: Uint8Array, { main, stored: onBulkDeleted }: Deletion): void {
     const { entries, changes, early: bulkDelete } = this.dependencies;
-    const key = keyOfName(name, SCRATCH_USER_KEY);
+    const key = keyFromBinaryString(name, SCRATCH_USER_KEY);
     changes.deleteEarly(key, row, main, bulkDelete!.batch);
-    entries.removed.add(name, liveBytesOf(key, row));
+    entries.removed.add(name, liveKeyValueBytes(key, row));
     onBulkDeleted(key, row);
   }
 }

@@ -1,6 +1,6 @@
 import { binaryString } from "@quorate/base";
 import { ExpectedEntries } from "./expected-entries";
-import { keyOfName } from "../rows/named-rows";
+import { keyFromBinaryString } from "../rows/named-rows";
 import { RemovedKeys } from "../changes/removed-keys";
 import type { Revision } from "../model/types";
 import type { ReadView, Row } from "../model/view";
@@ -40,7 +40,7 @@ export class BatchEntries {
   }
 
   /** Calls `visit` for each of `keys`, in their order. The keys are kept, not copied. */
-  forEachOf(keys: readonly Uint8Array[], visit: (entry: LatestEntry) => void): void {
+  forEachEntry(keys: readonly Uint8Array[], visit: (entry: LatestEntry) => void): void {
     for (let from = 0; from < keys.length; from += LOOKUPS_MAX)
       for (const entry of this.load(keys.slice(from, from + LOOKUPS_MAX))) visit(entry);
   }
@@ -48,7 +48,7 @@ export class BatchEntries {
   #loadAll(keys: readonly Uint8Array[]): readonly LatestEntry[] {
     if (keys.length <= LOOKUPS_MAX) return this.load(keys);
     const entries: LatestEntry[] = [];
-    this.forEachOf(keys, (entry) => entries.push(entry));
+    this.forEachEntry(keys, (entry) => entries.push(entry));
     return entries;
   }
 
@@ -74,7 +74,7 @@ export class BatchEntries {
   }
 
   /** The entry of `key`. Loads its row if needed. */
-  of(key: Uint8Array): LatestEntry {
+  getOrLoad(key: Uint8Array): LatestEntry {
     const prefetched = this.#prefetched.find(key);
     if (prefetched !== undefined) return prefetched;
     const name = binaryString(key);
@@ -116,7 +116,7 @@ export class BatchEntries {
     this.#removed = new RemovedKeys();
     for (const { names, main } of spans) {
       for (let start = 0; start < names.length; start += LOOKUPS_MAX) {
-        const keys = names.slice(start, start + LOOKUPS_MAX).map((name) => keyOfName(name, ROWS));
+        const keys = names.slice(start, start + LOOKUPS_MAX).map((name) => keyFromBinaryString(name, ROWS));
         const rows = this.base.getMany("latest", keys);
         for (const [index, key] of keys.entries()) this.#materializeEntry(key, rows[index]!, main);
       }
@@ -124,7 +124,7 @@ export class BatchEntries {
   }
 
   /** The entry of a row that a scan has returned, which saves a second lookup. */
-  ofScanned({ key, value }: Row): LatestEntry {
+  getOrCreateFromRow({ key, value }: Row): LatestEntry {
     const name = binaryString(key);
     const existing = this.#entries.get(name);
     if (existing !== undefined) return existing;

@@ -1,4 +1,4 @@
-import { isReferring, liveBytesOf } from "../rows/latest-row";
+import { isReferring, liveKeyValueBytes } from "../rows/latest-row";
 import type { ChangedLatestRow } from "../changes/sorted-rows";
 import type { Revision, ValueLocation } from "../model/types";
 
@@ -45,6 +45,6 @@ export class LatestEntry implements ChangedLatestRow {
   loaded(row: Uint8Array | undefined): void {
     this.row = row;
     this.storedBytes = row === undefined ? 0 : this.key.length + row.length;
-    this.liveBytesBefore = liveBytesOf(this.key, row);
+    this.liveBytesBefore = liveKeyValueBytes(this.key, row);
   }
 }

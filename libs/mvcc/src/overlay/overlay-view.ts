@@ -64,7 +64,7 @@ export class OverlayView implements ReadView {
   get(column: MvccColumn, key: Uint8Array): Uint8Array | undefined {
     const row =
       column === "latest"
-        ? this.entries.of(key).row
+        ? this.entries.getOrLoad(key).row
         : (this.changes.rowWithValue(column, key) ?? this.base.get(column, key));
     this.changes.count(row);
     return row;
@@ -93,14 +93,14 @@ export class OverlayView implements ReadView {
     options: ScanOptions = {},
   ): RowIterator {
     if (column !== "latest") this.entries.recall(EMPTY_BYTES, undefined);
-    const changes = this.changes.rowsOf(column);
+    const changes = this.changes.changedRows(column);
     const removed = this.entries.removed.overlaps(from, to) ? this.entries.removed : undefined;
     const scan = { from, to, reverse: options.reverse === true, removed, cost: this.cost };
     return new MergedRows(this.base.scan(column, from, to, options), changes, scan);
   }
 
   countKeys(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined {
-    const { at: revision } = options;
+    const { revision } = options;
     // The store doesn't know the revisions of this batch.
     if (revision !== undefined && this.changes.reaches(revision)) return undefined;
     this.entries.recall(from, to);
@@ -110,7 +110,7 @@ export class OverlayView implements ReadView {
     return {
       ...stored,
       tail: undefined,
-      count: stored.count + this.changes.growthOf(from, stored.next ?? to),
+      count: stored.count + this.changes.keyCountDelta(from, stored.next ?? to),
     };
   }
 }

@@ -1,6 +1,6 @@
 import { ScratchMemory, type Allocator } from "@quorate/base";
-import { historyKey, historyRowOf } from "../rows/history-row";
-import { modOfLatest } from "../rows/latest-row";
+import { historyKey, toHistoryRow } from "../rows/history-row";
+import { modRevisionOfLatest } from "../rows/latest-row";
 import type { ChangedRow } from "../changes/sorted-rows";
 import type { Revision } from "../model/types";
 import type { WriteBatch } from "../model/view";
@@ -42,13 +42,13 @@ export class SupersededRow implements ChangedRow {
   }
 
   #encodeKey(memory: Allocator): Uint8Array {
-    const key = historyKey(this.userKey, modOfLatest(this.latest), memory);
+    const key = historyKey(this.userKey, modRevisionOfLatest(this.latest), memory);
     return isSeparate(this.latest) ? endRowKey(key, memory) : key;
   }
 
   #encodeRow(memory: Allocator): Uint8Array {
     return isSeparate(this.latest)
       ? encodeEnd(this.superseding, memory)
-      : historyRowOf(this.latest, this.superseding, memory);
+      : toHistoryRow(this.latest, this.superseding, memory);
   }
 }

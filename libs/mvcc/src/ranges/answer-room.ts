@@ -1,7 +1,7 @@
 import { isSingleKey } from "../model/key-range";
 import { lastVersions } from "./last-keys";
 import { openStoredVersions } from "./open-versions";
-import { needsNoValues, passes, sizeOf } from "./range-rows";
+import { needsNoValues, passes, sizeInResponse } from "./range-rows";
 import { isLimitedFirst } from "./sorting";
 import type { RangeRequest, Revision } from "../model/types";
 import type { ReadView } from "../model/view";
@@ -49,7 +49,7 @@ export class ResponseBudget {
   #measureLastKeys(view: ReadView, request: RangeRequest, currentRevision: Revision): number | undefined {
     if (isSingleKey(request)) return undefined;
     const last = lastVersions(view, request, currentRevision, { bytes: Infinity, rows: LAST_ROWS_MAX });
-    return last?.versions.reduce((bytes, version) => bytes + sizeOf(version, request.keysOnly), 0);
+    return last?.versions.reduce((bytes, version) => bytes + sizeInResponse(version, request.keysOnly), 0);
   }
 
   /** Measures a range by scanning it, and stops once the budget is exceeded. */
@@ -64,7 +64,7 @@ export class ResponseBudget {
       let largest = 0;
       let bytes = 0;
       for (let version = versions.next(); version !== undefined; version = versions.next()) {
-        const size = sizeOf(version, needsNoValues(request));
+        const size = sizeInResponse(version, needsNoValues(request));
         scannedBytes += size;
         if (passes(request, version)) {
           matchedBytes += size;

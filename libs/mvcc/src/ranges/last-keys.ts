@@ -1,7 +1,7 @@
-import { upperEndOf } from "../model/key-range";
+import { upperBound } from "../model/key-range";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { toResponseKeyValues, bytesOf, isFiltered } from "./range-rows";
-import { versionInLatest } from "../rows/stored-version";
+import { toResponseKeyValues, versionBytes, isFiltered } from "./range-rows";
+import { decodeLatestVersion } from "../rows/stored-version";
 import type { RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
 import type { ReadView, Row, Tail } from "../model/view";
 
@@ -36,7 +36,7 @@ export function lastVersions(
   const isPast = request.revision > 0 && request.revision < currentRevision;
   if (sortOrder !== "descend" || sortTarget !== "key" || isPast || isFiltered(request)) return undefined;
   if (limit <= 0 || limit >= budget.rows) return undefined;
-  const to = upperEndOf(request);
+  const to = upperBound(request);
   const counted = view.countKeys?.(key, to, { readMax: budget.rows, lastKeys: limit });
   if (counted === undefined) return undefined;
   budget.rows -= counted.read;
@@ -45,10 +45,10 @@ export function lastVersions(
   const versions: StoredVersion[] = [];
   for (const row of lastRows(view, tail, limit)) {
     if (isSpent(budget)) return undefined;
-    const version = versionInLatest(row.key, row.value);
+    const version = decodeLatestVersion(row.key, row.value);
     versions.push(version);
     budget.rows -= 1;
-    budget.bytes -= bytesOf(version);
+    budget.bytes -= versionBytes(version);
   }
   return { versions, count };
 }

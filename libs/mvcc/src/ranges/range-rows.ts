@@ -24,12 +24,12 @@ export function passes(request: RangeRequest, kv: Omit<KeyValue, "value">): bool
 }
 
 /** Returns the size of a version with its value, which is charged to the read budget. */
-export function bytesOf(version: StoredVersion): number {
-  return sizeOf(version, false);
+export function versionBytes(version: StoredVersion): number {
+  return sizeInResponse(version, false);
 }
 
 /** The most bytes of a key-value in a response. */
-export function sizeOf(version: StoredVersion, keysOnly: boolean): number {
+export function sizeInResponse(version: StoredVersion, keysOnly: boolean): number {
   return keyLengthOf(version) + (keysOnly ? 0 : valueLengthOf(version)) + KEY_VALUE_BYTES;
 }
 

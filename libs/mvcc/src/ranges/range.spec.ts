@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { range, rangeSlice } from "./range";
 import type { RangeBudget } from "./range-budget";
 import { MvccFixture, shown } from "../../testing/mvcc-fixture";
@@ -22,7 +22,7 @@ function ask(rest: Partial<RangeRequest>): RangeResponse {
 }
 
 function keys(response: RangeResponse): string {
-  return response.kvs.map((kv) => textOf(kv.key)).join("") + (response.more ? "+" : "");
+  return response.kvs.map((kv) => decodeUtf8(kv.key)).join("") + (response.more ? "+" : "");
 }
 
 describe("range", () => {
@@ -125,7 +125,7 @@ describe("rangeSlice", () => {
       from = next;
       const slice = rangeSlice(store, { ...request, key: from }, store.revision, { bytes, rows });
       if (slice === undefined || "error" in slice) throw new Error("a range in key order has parts");
-      found += slice.response.kvs.map((kv) => textOf(kv.key)).join("");
+      found += slice.response.kvs.map((kv) => decodeUtf8(kv.key)).join("");
       count += slice.response.count;
       more ||= slice.response.more;
       next = slice.next;

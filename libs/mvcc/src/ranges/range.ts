@@ -1,13 +1,13 @@
 import { invariant } from "@quorate/base";
-import { isEmptyRange, isSingleKey, upperEndOf } from "../model/key-range";
+import { isEmptyRange, isSingleKey, upperBound } from "../model/key-range";
 import { lastKeys } from "./last-keys";
 import { openStoredVersions } from "./open-versions";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { toResponseKeyValues, bytesOf, needsNoValues, isFiltered, passes } from "./range-rows";
+import { toResponseKeyValues, versionBytes, needsNoValues, isFiltered, passes } from "./range-rows";
 import { SortedRange, type SortedRangeResult } from "./sorted-range";
-import { isLimitedFirst, sortingOf } from "./sorting";
+import { isLimitedFirst, sortComparator } from "./sorting";
 import type { RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
-import { inOwnMemory, withoutValue, withValues } from "../rows/stored-version";
+import { detachedCopy, withoutValue, withValues } from "../rows/stored-version";
 import type { Versions } from "./versions";
 import type { ReadView, KeyCount } from "../model/view";
 
@@ -63,7 +63,7 @@ export function rangeSlice(
   }
   if (isLimitedFirst(request) || isLookup(request)) {
     const slice = readRangeInKeyOrder(view, request, currentRevision, { counting: true, budget });
-    const isUnsortedPart = slice.next !== undefined && !request.countOnly && sortingOf(request) !== undefined;
+    const isUnsortedPart = slice.next !== undefined && !request.countOnly && sortComparator(request) !== undefined;
     return isUnsortedPart ? undefined : slice;
   }
   const sorted = readSortedRange(view, request, currentRevision, budget);
@@ -117,7 +117,7 @@ function readRangeInKeyOrder(view: ReadView, request: RangeRequest, currentRevis
     const more = limit > 0 && matches.length > limit;
     const isList = options.counting && limit > 0 && (more || next !== undefined);
     if (isList && page !== undefined && (revision < currentRevision || limit >= PAGE_KEYS_MIN))
-      view.listed?.({ at: revision, isCurrent: revision === currentRevision, from: request.key, to: upperEndOf(request), ...page });
+      view.listed?.({ revision, isCurrent: revision === currentRevision, from: request.key, to: upperBound(request), ...page });
     const remainder = more && options.counting ? countRemaining(versions, options.budget) : { count: 0, next };
     const kvs = toResponseKeyValues(view, request, sortAndLimit(view, request, matches));
     const response = { revision: currentRevision, kvs, more, count: options.counting ? read + remainder.count : 0 };
@@ -158,16 +158,16 @@ function collect(versions: Versions, request: RangeRequest, budget: RangeBudget 
     if (budget !== undefined) budget.rows -= 1;
     if (filtered && !passes(request, version)) continue;
     const retained = dropsValues ? withoutValue(version) : version;
-    matches.push(filtered ? inOwnMemory(retained) : retained);
+    matches.push(filtered ? detachedCopy(retained) : retained);
     if (matches.length === limit && !isSingleKey(request)) page = { count: read, next: versions.nextKey };
-    if (budget !== undefined) budget.bytes -= bytesOf(retained);
+    if (budget !== undefined) budget.bytes -= versionBytes(retained);
   }
 }
 
 /** Sorts the versions if the request asks for that, and then applies its limit. */
 function sortAndLimit(view: ReadView, request: RangeRequest, matches: StoredVersion[]): readonly StoredVersion[] {
   const versions = request.sortTarget === "value" ? withValues(view, matches) : matches;
-  const sort = sortingOf(request);
+  const sort = sortComparator(request);
   if (sort !== undefined) versions.sort(sort);
   if (request.limit > 0 && versions.length > request.limit) versions.length = request.limit;
   return versions;

@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import * as fc from "fast-check";
 import { CountedView } from "../counts/counted-view";
 import { rangeSlice } from "./range";
@@ -59,7 +59,7 @@ describe("SortedRange", () => {
       using sorted = new SortedRange(request, { view: store, revisions: () => store, bytesMax: 800 });
       const result = sorted.step({ bytes: Infinity, rows: Infinity });
       if (result === undefined) throw new Error("there is no answer");
-      return "error" in result ? result.error.code : result.response.kvs.map(({ key }) => textOf(key));
+      return "error" in result ? result.error.code : result.response.kvs.map(({ key }) => decodeUtf8(key));
     };
     expect(respond(1)).toEqual(["k2"]);
     expect(respond(2)).toBe("range-too-large");

@@ -2,11 +2,11 @@ import { invariant } from "@quorate/base";
 import type { MvccError, RangeTooLargeError } from "../model/errors";
 import { openVersions } from "./open-versions";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { toResponseKeyValues, needsNoValues, passes, sizeOf } from "./range-rows";
-import { isLimitedFirst, sortingOf, type Comparator } from "./sorting";
+import { toResponseKeyValues, needsNoValues, passes, sizeInResponse } from "./range-rows";
+import { isLimitedFirst, sortComparator, type Comparator } from "./sorting";
 import type { KeyValue, RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
-import { inOwnMemory, withoutValue } from "../rows/stored-version";
+import { detachedCopy, withoutValue } from "../rows/stored-version";
 
 /** Limits the response to a range that is not in key order, because it must be in memory as a whole. */
 export const SORTED_BYTES_MAX = 32 * 1024 * 1024;
@@ -75,7 +75,7 @@ export class SortedRange implements Disposable {
     while (kvs.length < versions.length) {
       if (kvs.length > 0) while (this.#budget.bytes <= 0) yield;
       let end = kvs.length;
-      do this.#budget.bytes -= sizeOf(versions[end++]!, request.keysOnly);
+      do this.#budget.bytes -= sizeInResponse(versions[end++]!, request.keysOnly);
       while (end < versions.length && this.#budget.bytes > 0);
       for (const kv of toResponseKeyValues(view, request, versions.slice(kvs.length, end))) kvs.push(kv);
     }
@@ -98,7 +98,7 @@ export class SortedRange implements Disposable {
         if (!isFirst && (isSpent(this.#budget) || selection.exceeds(bytesMax))) return version.key;
         isFirst = false;
         this.#budget.rows -= 1;
-        this.#budget.bytes -= sizeOf(version, !readsValues);
+        this.#budget.bytes -= sizeInResponse(version, !readsValues);
         selection.offer(version);
       }
       return versions.isCut === true ? versions.nextKey : undefined;
@@ -122,7 +122,7 @@ class TopVersions {
   #cutoff: StoredVersion | undefined;
 
   constructor(private readonly request: RangeRequest) {
-    const compare = sortingOf(request);
+    const compare = sortComparator(request);
     invariant(compare !== undefined, "a range in key order is not sorted");
     this.#compare = compare;
     this.#limitsBeforeSorting = isLimitedFirst(request);
@@ -143,8 +143,8 @@ class TopVersions {
     // A version that equals the cutoff is later in key order, so it is beyond the limit too.
     if (this.#cutoff !== undefined && this.#compare(version, this.#cutoff) >= 0) return;
     const candidate = needsNoValues(request) ? withoutValue(version) : version;
-    this.#candidates.push(inOwnMemory(candidate));
-    this.#candidateBytes += sizeOf(candidate, false);
+    this.#candidates.push(detachedCopy(candidate));
+    this.#candidateBytes += sizeInResponse(candidate, false);
     if (limit > 0 && !this.#limitsBeforeSorting && this.#candidates.length >= 2 * limit) this.#sortAndTrim();
   }
 
@@ -166,6 +166,6 @@ class TopVersions {
     if (limit <= 0 || this.#limitsBeforeSorting || this.#candidates.length < limit) return;
     this.#candidates.length = limit;
     this.#cutoff = this.#candidates[limit - 1];
-    this.#candidateBytes = this.#candidates.reduce((sum, version) => sum + sizeOf(version, false), 0);
+    this.#candidateBytes = this.#candidates.reduce((sum, version) => sum + sizeInResponse(version, false), 0);
   }
 }

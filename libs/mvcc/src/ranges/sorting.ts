@@ -10,7 +10,7 @@ export type Comparator = (a: StoredVersion, b: StoredVersion) => number;
  *
  * @returns `undefined` if the request wants key order, which versions have anyway.
  */
-export function sortingOf(request: RangeRequest): Comparator | undefined {
+export function sortComparator(request: RangeRequest): Comparator | undefined {
   const ascending = ascendingBy(request);
   if (request.sortOrder === "descend") return (a, b) => ascending(b, a);
   return request.sortTarget === "key" || request.sortTarget === "unknown" ? undefined : ascending;
@@ -41,5 +41,5 @@ function ascendingBy(request: RangeRequest): Comparator {
  * then sorts the result. That is odd, but clients may see it. Filters without an order give the same result both ways.
  */
 export function isLimitedFirst(request: RangeRequest): boolean {
-  return sortingOf(request) === undefined || (request.sortOrder === "none" && !isFiltered(request));
+  return sortComparator(request) === undefined || (request.sortOrder === "none" && !isFiltered(request));
 }

@@ -20,9 +20,9 @@
 import { compareBytes, equalBytes } from "@quorate/base";
 import { isSingleKey, rangeContains } from "../model/key-range";
 import { openStoredVersions } from "./open-versions";
-import { bytesOf, isFiltered, passes } from "./range-rows";
-import { isLimitedFirst, sortingOf, type Comparator } from "./sorting";
-import { inOwnMemory, withoutValue, withValues } from "../rows/stored-version";
+import { versionBytes, isFiltered, passes } from "./range-rows";
+import { isLimitedFirst, sortComparator, type Comparator } from "./sorting";
+import { detachedCopy, withoutValue, withValues } from "../rows/stored-version";
 import type {
   KeyValue,
   RangeRequest,
@@ -94,7 +94,7 @@ export class UnreadRanges {
 
   /** The versions that pass the filters, in the order of the response. */
   *#sortedVersions(range: UnreadRange): Chunks<StoredVersion> {
-    const sorting = sortingOf(range.request);
+    const sorting = sortComparator(range.request);
     if (sorting === undefined) return yield* this.#matchingVersions(range);
     const compare: Comparator = (a, b) => sorting(a, b) || compareBytes(a.key, b.key);
     for (let after: KeyValue | undefined; ;) {
@@ -132,14 +132,14 @@ export class UnreadRanges {
       for (const kv of chunk) {
         if (after !== undefined && compare(kv, after) <= 0) continue;
         if (firstDropped !== undefined && compare(kv, firstDropped) > 0) continue;
-        selected.push(inOwnMemory(kv));
-        bytes += OBJECT_BYTES + bytesOf(kv);
+        selected.push(detachedCopy(kv));
+        bytes += OBJECT_BYTES + versionBytes(kv);
       }
       if (bytes > bytesMax() || selected.length > 2 * selectedMax) {
         selected.sort(compare);
         while (selected.length > 1 && (bytes > bytesMax() / 2 || selected.length > selectedMax)) {
           firstDropped = selected.pop()!;
-          bytes -= OBJECT_BYTES + bytesOf(firstDropped);
+          bytes -= OBJECT_BYTES + versionBytes(firstDropped);
         }
       }
       yield [];
@@ -198,7 +198,7 @@ export class UnreadRanges {
       const version = next();
       if (version === undefined) return { chunk, isLast: true };
       chunk.push(version);
-      bytes += bytesOf(version);
+      bytes += versionBytes(version);
     }
     return { chunk, isLast: false };
   }

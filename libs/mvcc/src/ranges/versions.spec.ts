@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { CurrentVersions, PastVersions, versionAt, type Versions } from "./versions";
 import { MvccFixture, shown } from "../../testing/mvcc-fixture";
 import { bytes, deleteRequest, putRequest, revision } from "../../testing/requests";
@@ -46,7 +46,7 @@ describe("PastVersions", () => {
 
   it("counts the versions not yet returned", () => {
     const versions = new PastVersions(withLongHistory(), everything, revision(50));
-    expect(textOf(versions.next()!.key)).toBe("a");
+    expect(decodeUtf8(versions.next()!.key)).toBe("a");
     expect(versions.countRest().count).toBe(2);
     versions.close();
   });
@@ -60,7 +60,7 @@ describe("PastVersions", () => {
     const before = store.revision;
     store.write((session) => session.deleteRange(deleteRequest(Uint8Array.of(0), Uint8Array.of(0))));
     const range = { key: bytes("a\0"), rangeEnd: bytes("a\x01") };
-    const keys = drain(new PastVersions(store, range, before)).map((kv) => textOf(kv.key));
+    const keys = drain(new PastVersions(store, range, before)).map((kv) => decodeUtf8(kv.key));
     expect(keys).toEqual(["a\0", "a\0\xff"]);
   });
 });
@@ -73,7 +73,7 @@ describe("CurrentVersions", () => {
     });
     store.scans = [];
     const versions = new CurrentVersions(store, everything, 1);
-    expect(textOf(versions.next()!.key)).toBe("k100");
+    expect(decodeUtf8(versions.next()!.key)).toBe("k100");
     expect(versions.countRest().count).toBe(299);
     versions.close();
     expect(store.scans.map((scan) => scan.keysOnly)).toEqual([false, true]);

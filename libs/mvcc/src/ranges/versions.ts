@@ -1,16 +1,16 @@
-import { compareBytes, copyOf, successorOf } from "@quorate/base";
+import { compareBytes, copyBytes, successorOf } from "@quorate/base";
 import {
   historyAfterPrefix,
   historyKey,
   historyKeyOfPrefix,
   historyPrefix,
-  modOfHistoryKey,
+  modRevisionOfHistoryKey,
   prefixOfHistoryKey,
   userKeyOfPrefix,
 } from "../rows/history-row";
-import { isBefore, upperEndOf } from "../model/key-range";
-import { modOfLatest } from "../rows/latest-row";
-import { versionInHistory, versionInLatest } from "../rows/stored-version";
+import { isBefore, upperBound } from "../model/key-range";
+import { modRevisionOfLatest } from "../rows/latest-row";
+import { decodeHistoryVersion, decodeLatestVersion } from "../rows/stored-version";
 import type { KeyRange, Revision, StoredVersion } from "../model/types";
 import { VersionRows, type VersionRow } from "../rows/version-rows";
 import type { CountOptions, ReadView, Row, RowIterator, KeyCount, ScanOptions } from "../model/view";
@@ -43,19 +43,19 @@ const STEPS_BEFORE_SEEK = 8;
 /** The current version of a key. */
 export function currentVersion(view: ReadView, key: Uint8Array): StoredVersion | undefined {
   const row = view.get("latest", key);
-  return row === undefined ? undefined : versionInLatest(key, copyOf(row));
+  return row === undefined ? undefined : decodeLatestVersion(key, copyBytes(row));
 }
 
 /** Returns the version of a key that was visible at `revision`. */
 export function versionAt(view: ReadView, key: Uint8Array, revision: Revision): StoredVersion | undefined {
   const latest = view.get("latest", key);
-  if (latest !== undefined && modOfLatest(latest) <= revision) return versionInLatest(key, copyOf(latest));
+  if (latest !== undefined && modRevisionOfLatest(latest) <= revision) return decodeLatestVersion(key, copyBytes(latest));
   using rows = new VersionRows(view, historyKey(key, revision), historyAfterPrefix(historyPrefix(key)), {
     expect: 1,
   });
   const row = rows.next();
   if (row === undefined || row.superseding <= revision) return undefined;
-  return versionInHistory(key, modOfHistoryKey(row.key), row.value);
+  return decodeHistoryVersion(key, modRevisionOfHistoryKey(row.key), row.value);
 }
 
 /** The versions in `latest`, read in one scan. */
@@ -73,7 +73,7 @@ export class CurrentVersions implements Versions {
   constructor(view: ReadView, range: KeyRange, expect?: number) {
     this.#view = view;
     this.#start = range.key;
-    this.#to = upperEndOf(range);
+    this.#to = upperBound(range);
     this.#options = expect === undefined ? {} : { expect };
   }
 
@@ -82,7 +82,7 @@ export class CurrentVersions implements Versions {
     const row = this.#rows.next();
     if (row === undefined) return undefined;
     this.#consume(row);
-    return row.keyValue ?? versionInLatest(row.key, row.value);
+    return row.keyValue ?? decodeLatestVersion(row.key, row.value);
   }
 
   countRest(readMax = Number.POSITIVE_INFINITY): KeyCount {
@@ -166,7 +166,7 @@ export class PastVersions implements Versions {
     revision: Revision,
     private readonly budget?: RangeBudget,
   ) {
-    const end = upperEndOf(range);
+    const end = upperBound(range);
     this.#view = view;
     this.#revision = revision;
     this.#end = end;
@@ -193,7 +193,7 @@ export class PastVersions implements Versions {
       else order = compareBytes(latest.key, pastKey);
       const current = order <= 0 ? this.#takeLatest(latest!) : undefined;
       const old = order >= 0 ? this.#skipHistoryOfKey(current === undefined) : undefined;
-      const version = current ?? (old && versionInHistory(pastKey!, modOfHistoryKey(old.key), old.value));
+      const version = current ?? (old && decodeHistoryVersion(pastKey!, modRevisionOfHistoryKey(old.key), old.value));
       if (version !== undefined) {
         this.#last = version;
         return version;
@@ -207,7 +207,7 @@ export class PastVersions implements Versions {
   }
 
   countRest(readMax = Number.POSITIVE_INFINITY): KeyCount {
-    const counted = this.#view.countKeys?.(this.nextKey, this.#end, { at: this.#revision, readMax });
+    const counted = this.#view.countKeys?.(this.nextKey, this.#end, { revision: this.#revision, readMax });
     if (counted !== undefined) return counted;
     for (let count = 0; count < readMax; count += 1) {
       if (this.next() === undefined)
@@ -233,7 +233,7 @@ export class PastVersions implements Versions {
   #takeLatest(row: Row): StoredVersion | undefined {
     this.#latestRow = this.#latest.next();
     // A separate value is only in `history`.
-    const version = row.keyValue ?? (isSeparate(row.value) ? undefined : versionInLatest(row.key, row.value));
+    const version = row.keyValue ?? (isSeparate(row.value) ? undefined : decodeLatestVersion(row.key, row.value));
     return version !== undefined && version.modRevision <= this.#revision ? version : undefined;
   }
 
@@ -246,7 +246,7 @@ export class PastVersions implements Versions {
       // superseded.
       const candidate = this.#advance(
         prefix,
-        (row) => modOfHistoryKey(row.key) <= this.#revision,
+        (row) => modRevisionOfHistoryKey(row.key) <= this.#revision,
         () => historyKeyOfPrefix(prefix, this.#revision),
       );
       if (candidate !== undefined && candidate.superseding > this.#revision) visibleRow = candidate;

@@ -72,7 +72,7 @@ export function valueRowBytes(
   supersededValue: ValueLocation | undefined,
 ): number {
   let bytes =
-    eventRowKeyBytes(sub) + headBytesOf(supersededValue) + 1 + varintBytes(kv.key.length) + kv.key.length;
+    eventRowKeyBytes(sub) + eventRowHeaderBytes(supersededValue) + 1 + varintBytes(kv.key.length) + kv.key.length;
   if (supersededRevision !== 0) bytes += varintBytes(main - supersededRevision);
   if (historyBytes !== 0) bytes += varintBytes(historyBytes);
   if (kv.createRevision !== main) bytes += varintBytes(main - kv.createRevision);
@@ -116,7 +116,7 @@ export function subOfEventRowKey(key: Uint8Array): number {
 }
 
 /** The bytes of a row before its first event. */
-export function headBytesOf(supersededValue: ValueLocation | undefined): number {
+export function eventRowHeaderBytes(supersededValue: ValueLocation | undefined): number {
   return supersededValue === undefined ? 1 : LINKED_HEADER_BYTES;
 }
 
@@ -151,7 +151,7 @@ export function holdsValue(row: Uint8Array): boolean {
 }
 
 /** Returns the location of the value that the row's only event has superseded; `undefined` if the row doesn't record it. */
-export function supersededValueOf(row: Uint8Array): ValueLocation | undefined {
+export function readSupersededValueLocation(row: Uint8Array): ValueLocation | undefined {
   return row[0] === LINKED_FORMAT ? { sub: readUint32(row, 1), rowBytes: readUint32(row, 5) } : undefined;
 }
 

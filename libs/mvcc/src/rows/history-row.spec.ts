@@ -5,14 +5,14 @@ import {
   historyKey,
   historyKeyOfPrefix,
   historyPrefix,
-  historyRowOf,
-  modOfHistoryKey,
+  toHistoryRow,
+  modRevisionOfHistoryKey,
   prefixOfHistoryKey,
-  supersedingOf,
+  readSupersedingRevision,
   userKeyOfPrefix,
 } from "./history-row";
 import { encodeLatest } from "./latest-row";
-import { versionInHistory } from "./stored-version";
+import { decodeHistoryVersion } from "./stored-version";
 import { lease, revision } from "../../testing/requests";
 
 const keys = fc.uint8Array({ maxLength: 6 }).chain((random) =>
@@ -30,7 +30,7 @@ describe("a history key", () => {
       fc.property(keys, revisions, (key, mod) => {
         const row = historyKey(key, mod);
         expect(Buffer.from(userKeyOfPrefix(prefixOfHistoryKey(row)))).toEqual(Buffer.from(key));
-        expect(modOfHistoryKey(row)).toBe(mod);
+        expect(modRevisionOfHistoryKey(row)).toBe(mod);
         expect(historyKeyOfPrefix(historyPrefix(key), mod)).toEqual(row);
       }),
     );
@@ -57,9 +57,9 @@ describe("a history key", () => {
 describe("a history row", () => {
   it("copies the latest row and adds the superseding revision", () => {
     const latest = encodeLatest(revision(2), revision(5), 3, lease(-7n), utf8("old"), OWN_MEMORY);
-    const row = historyRowOf(latest, revision(9), OWN_MEMORY);
-    expect(supersedingOf(row)).toBe(9);
-    expect(versionInHistory(utf8("k"), revision(5), row)).toEqual({
+    const row = toHistoryRow(latest, revision(9), OWN_MEMORY);
+    expect(readSupersedingRevision(row)).toBe(9);
+    expect(decodeHistoryVersion(utf8("k"), revision(5), row)).toEqual({
       key: utf8("k"),
       createRevision: 2,
       modRevision: 5,

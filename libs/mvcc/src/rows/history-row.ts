@@ -1,6 +1,6 @@
 import {
   type Allocator,
-  copyOf,
+  copyBytes,
   EMPTY_BYTES,
   invariant,
   OWN_MEMORY,
@@ -8,7 +8,7 @@ import {
   writeUint64,
 } from "@quorate/base";
 import { readLease } from "@quorate/lease";
-import { IN_EVENT, LATEST_HEADER_BYTES, readVersion, VERSION_OF_LATEST } from "./latest-row";
+import { VALUE_IN_EVENT_FLAG, LATEST_HEADER_BYTES, readVersion, LATEST_VERSION_OFFSET } from "./latest-row";
 import type { KeyValue, Revision } from "../model/types";
 
 /*
@@ -59,7 +59,7 @@ export function historyKeyOfPrefix(prefix: Uint8Array, mod: Revision): Uint8Arra
 
 /** A key after every row with this prefix and before the rows of all larger keys. */
 export function historyAfterPrefix(prefix: Uint8Array): Uint8Array {
-  const after = copyOf(prefix);
+  const after = copyBytes(prefix);
   after[after.length - 1] = TERMINATOR + 1;
   return after;
 }
@@ -68,7 +68,7 @@ export function prefixOfHistoryKey(rowKey: Uint8Array): Uint8Array {
   return rowKey.subarray(0, rowKey.length - REVISION_BYTES);
 }
 
-export function modOfHistoryKey(rowKey: Uint8Array): Revision {
+export function modRevisionOfHistoryKey(rowKey: Uint8Array): Revision {
   return (Number.MAX_SAFE_INTEGER - readUint64(rowKey, rowKey.length - REVISION_BYTES)) as Revision;
 }
 
@@ -87,12 +87,12 @@ export function userKeyOfPrefix(prefix: Uint8Array): Uint8Array {
 }
 
 /** Makes the `history` row of a version from its `latest` row. */
-export function historyRowOf(latest: Uint8Array, superseding: Revision, memory: Allocator): Uint8Array {
+export function toHistoryRow(latest: Uint8Array, superseding: Revision, memory: Allocator): Uint8Array {
   invariant(latest.length >= LATEST_HEADER_BYTES, "a latest row has a header", { length: latest.length });
   const row = memory.take(latest.length);
   // One copy of the whole row is faster than one for each part. Only version and lease move.
   row.set(latest);
-  for (let offset = 0; offset < SUPERSEDING_OFFSET - VERSION_OFFSET; offset += 1) row[VERSION_OFFSET + offset] = latest[VERSION_OF_LATEST + offset]!;
+  for (let offset = 0; offset < SUPERSEDING_OFFSET - VERSION_OFFSET; offset += 1) row[VERSION_OFFSET + offset] = latest[LATEST_VERSION_OFFSET + offset]!;
   writeUint64(row, SUPERSEDING_OFFSET, superseding);
   return row;
 }
@@ -101,12 +101,12 @@ export function historyRowOf(latest: Uint8Array, superseding: Revision, memory: 
  * The size of a superseded version's row, key and value. It is part of the effect hash, so it must not depend on where the value is
  * stored.
  */
-export function historyBytesOf(key: Uint8Array, valueBytes: number): number {
+export function historyRowBytes(key: Uint8Array, valueBytes: number): number {
   return escapedLength(key) + TERMINATOR_BYTES + REVISION_BYTES + HISTORY_HEADER_BYTES + valueBytes;
 }
 
 /** Returns the revision that superseded the version in a row of `history`. It is 0 if the value is separate. The end row then has the revision, and without an end row the version isn't superseded. */
-export function supersedingOf(row: Uint8Array): Revision {
+export function readSupersedingRevision(row: Uint8Array): Revision {
   return readUint64(row, SUPERSEDING_OFFSET) as Revision;
 }
 
@@ -117,7 +117,7 @@ export function valueOfHistory(row: Uint8Array): Uint8Array {
 
 /** True if this row of `history` has a reference to a value in `event`. */
 export function isReferringHistory(row: Uint8Array): boolean {
-  return row[VERSION_OFFSET] === IN_EVENT;
+  return row[VERSION_OFFSET] === VALUE_IN_EVENT_FLAG;
 }
 
 /** Decodes the create revision, version and lease of a row of `history`. */

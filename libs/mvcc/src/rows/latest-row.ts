@@ -23,9 +23,9 @@ import { isSeparate, separateValueBytes } from "../migrations/separate-values";
  */
 export const LATEST_HEADER_BYTES = 32;
 const MOD_REVISION_OFFSET = 8;
-export const VERSION_OF_LATEST = 16;
+export const LATEST_VERSION_OFFSET = 16;
 const LEASE_OFFSET = 24;
-export const IN_EVENT = 0x40;
+export const VALUE_IN_EVENT_FLAG = 0x40;
 export const REFERENCE_BYTES = 12;
 const EVENT_ROW_SIZE_OFFSET = LATEST_HEADER_BYTES + 4;
 const SUB_REVISION_OFFSET = LATEST_HEADER_BYTES + 8;
@@ -53,7 +53,7 @@ export function encodeLatest(
   const row = memory.take(LATEST_HEADER_BYTES + value.length);
   writeUint64(row, 0, create);
   writeUint64(row, MOD_REVISION_OFFSET, mod);
-  writeUint64(row, VERSION_OF_LATEST, version);
+  writeUint64(row, LATEST_VERSION_OFFSET, version);
   writeLease(row, LEASE_OFFSET, lease);
   row.set(value, LATEST_HEADER_BYTES);
   return row;
@@ -67,7 +67,7 @@ export function encodeReferringLatest(
 ): Uint8Array {
   invariant(rowBytes < TWO_TO_32, "the size of a value fits into four bytes", { rowBytes });
   const row = encodeLatest(createRevision, modRevision, version, lease, NO_REFERENCE, memory);
-  row[VERSION_OF_LATEST] = IN_EVENT;
+  row[LATEST_VERSION_OFFSET] = VALUE_IN_EVENT_FLAG;
   writeUint32(row, LATEST_HEADER_BYTES, valueBytes);
   writeUint32(row, EVENT_ROW_SIZE_OFFSET, rowBytes);
   writeUint32(row, SUB_REVISION_OFFSET, sub);
@@ -78,20 +78,20 @@ const NO_REFERENCE = new Uint8Array(REFERENCE_BYTES);
 
 /** True if this row of `latest` has a reference to a value in `event`. */
 export function isReferring(row: Uint8Array): boolean {
-  return row[VERSION_OF_LATEST] === IN_EVENT;
+  return row[LATEST_VERSION_OFFSET] === VALUE_IN_EVENT_FLAG;
 }
 
 /** Decodes the reference in a row of `latest` or `history` whose value is in `event`. It has the same offset in both. */
-export function referenceOf(row: Uint8Array): EventReference {
+export function readValueReference(row: Uint8Array): EventReference {
   return {
     valueBytes: readUint32(row, LATEST_HEADER_BYTES),
     rowBytes: readUint32(row, EVENT_ROW_SIZE_OFFSET),
-    sub: subOfLatest(row),
+    sub: subRevisionOfLatest(row),
   };
 }
 
 /** The sub revision of the event that has the value. The row must refer to one. */
-export function subOfLatest(row: Uint8Array): number {
+export function subRevisionOfLatest(row: Uint8Array): number {
   return readUint32(row, SUB_REVISION_OFFSET);
 }
 
@@ -102,7 +102,7 @@ export function valueBytesOfLatest(row: Uint8Array): number {
 }
 
 /** The bytes of a key and its current value; 0 without a row. */
-export function liveBytesOf(key: Uint8Array, row: Uint8Array | undefined): number {
+export function liveKeyValueBytes(key: Uint8Array, row: Uint8Array | undefined): number {
   return row === undefined ? 0 : key.length + valueBytesOfLatest(row);
 }
 
@@ -111,16 +111,16 @@ export function liveBytesOf(key: Uint8Array, row: Uint8Array | undefined): numbe
  *
  * @param start The offset at which the row begins, here and in the following functions.
  */
-export function createOfLatest(row: Uint8Array, start = 0): Revision {
+export function createRevisionOfLatest(row: Uint8Array, start = 0): Revision {
   return readUint64(row, start) as Revision;
 }
 
-export function modOfLatest(row: Uint8Array, start = 0): Revision {
+export function modRevisionOfLatest(row: Uint8Array, start = 0): Revision {
   return readUint64(row, start + MOD_REVISION_OFFSET) as Revision;
 }
 
 export function versionOfLatest(row: Uint8Array, start = 0): number {
-  return readVersion(row, start + VERSION_OF_LATEST);
+  return readVersion(row, start + LATEST_VERSION_OFFSET);
 }
 
 /** Reads a version field without its first byte. Versions are below 2^53, so that byte is free to flag where the value is stored. */
@@ -141,7 +141,7 @@ export function leaseOfLatest(row: Uint8Array, start = 0): LeaseId {
 
 /** True if the value is in the row. */
 export function isInline(row: Uint8Array, start = 0): boolean {
-  return row[start + VERSION_OF_LATEST] === 0;
+  return row[start + LATEST_VERSION_OFFSET] === 0;
 }
 
 /** Returns the inline value of a row of `latest`, as a view and not a copy. The value must not be large. */

@@ -32,7 +32,7 @@ export function readNamed<Column extends string>(
 }
 
 /** Converts a binary string to the bytes of a key, with `prefix` in front. */
-export function keyOfName(name: string, memory: Allocator, prefix = EMPTY_BYTES): Uint8Array {
+export function keyFromBinaryString(name: string, memory: Allocator, prefix = EMPTY_BYTES): Uint8Array {
   const start = prefix.length;
   const key = memory.take(start + name.length);
   if (start > 0) key.set(prefix);

@@ -1,12 +1,12 @@
-import { ByteArena, copyOf, EMPTY_BYTES, invariant } from "@quorate/base";
+import { ByteArena, copyBytes, EMPTY_BYTES, invariant } from "@quorate/base";
 import { eventRowKey } from "./event-row";
 import { historyKey, isReferringHistory, valueOfHistory, versionFieldsOfHistory } from "./history-row";
 import {
-  createOfLatest,
+  createRevisionOfLatest,
   isReferring,
   leaseOfLatest,
-  modOfLatest,
-  referenceOf,
+  modRevisionOfLatest,
+  readValueReference,
   valueBytesOfLatest,
   valueOfLatest,
   versionOfLatest,
@@ -55,11 +55,11 @@ class ValueInHistory extends UnreadValue {
 const ROW_KEY_ARENA = new ByteArena();
 
 /** Decodes the version in a row of `latest`. The result has views into `key` and `row`, so copy a row of the engine first. */
-export function versionInLatest(key: Uint8Array, row: Uint8Array): StoredVersion {
-  const modRevision = modOfLatest(row);
+export function decodeLatestVersion(key: Uint8Array, row: Uint8Array): StoredVersion {
+  const modRevision = modRevisionOfLatest(row);
   return {
     key,
-    createRevision: createOfLatest(row),
+    createRevision: createRevisionOfLatest(row),
     modRevision,
     version: versionOfLatest(row),
     value: valueOrReferenceOfLatest(key, modRevision, row),
@@ -78,14 +78,14 @@ function valueOrReferenceOfLatest(
 }
 
 /** Decodes the version in a row of `history`. The result has views into `key` and `row`. */
-export function versionInHistory(key: Uint8Array, modRevision: Revision, row: Uint8Array): StoredVersion {
+export function decodeHistoryVersion(key: Uint8Array, modRevision: Revision, row: Uint8Array): StoredVersion {
   const value = isReferringHistory(row) ? valueInEvent(modRevision, row) : valueOfHistory(row);
   const { createRevision, version, lease } = versionFieldsOfHistory(row);
   return { key, createRevision, modRevision, version, value, lease };
 }
 
 function valueInEvent(modRevision: Revision, row: Uint8Array): UnreadValue {
-  const { valueBytes, sub } = referenceOf(row);
+  const { valueBytes, sub } = readValueReference(row);
   return new ValueInEvent(modRevision, sub, valueBytes);
 }
 
@@ -140,7 +140,7 @@ function loadValues(view: ReadView, versions: StoredVersion[], indexes: readonly
     if (column === "event") view.values?.offer(unread, values);
     const isLasting = view.hasLastingValues === true;
     for (const [index, version] of unread.entries())
-      versions[inColumn[index]!] = toKeyValue(version, isLasting ? values[index]! : copyOf(values[index]!));
+      versions[inColumn[index]!] = toKeyValue(version, isLasting ? values[index]! : copyBytes(values[index]!));
   }
 }
 
@@ -160,13 +160,13 @@ function toKeyValue(
 }
 
 /** Copies a version's key and value into memory of their own. Use it if only a few of the scanned versions are retained: a scanned row shares its memory with its neighbours, and would keep them all alive. */
-export function inOwnMemory<Version extends StoredVersion>(version: Version): Version {
+export function detachedCopy<Version extends StoredVersion>(version: Version): Version {
   if (version instanceof PackedKeyValue) return version;
   const { key, value } = version;
   return {
     ...version,
-    key: copyOf(key),
-    value: value instanceof UnreadValue || value.length === 0 ? value : copyOf(value),
+    key: copyBytes(key),
+    value: value instanceof UnreadValue || value.length === 0 ? value : copyBytes(value),
   };
 }
 

@@ -1,8 +1,8 @@
 import { compareBytes } from "@quorate/base";
-import { supersedingOf } from "./history-row";
+import { readSupersedingRevision } from "./history-row";
 import type { Revision } from "../model/types";
 import type { ReadView, Row, RowIterator, ScanOptions } from "../model/view";
-import { supersedingOfEnd, isEndRowKey } from "../migrations/separate-values";
+import { decodeEndRow, isEndRowKey } from "../migrations/separate-values";
 
 /** Marks a version that is not superseded. */
 export const NOT_SUPERSEDED = Number.POSITIVE_INFINITY as Revision;
@@ -28,7 +28,7 @@ export class VersionRows implements Disposable {
       this.#lookahead = undefined;
       if (row === undefined) return undefined;
       if (isEndRowKey(row.key)) continue; // the end row of a version before the seek target
-      const superseding = supersedingOf(row.value);
+      const superseding = readSupersedingRevision(row.value);
       if (superseding !== 0) return { key: row.key, value: row.value, superseding };
       this.#lookahead = this.#rows.next();
       return { key: row.key, value: row.value, superseding: this.#takeEnd() };
@@ -50,6 +50,6 @@ export class VersionRows implements Disposable {
     const end = this.#lookahead;
     if (end === undefined || !isEndRowKey(end.key)) return NOT_SUPERSEDED;
     this.#lookahead = undefined;
-    return supersedingOfEnd(end.value);
+    return decodeEndRow(end.value);
   }
 }

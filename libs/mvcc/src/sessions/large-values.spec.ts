@@ -1,18 +1,18 @@
 import * as fc from "fast-check";
-import { OWN_MEMORY, textOf, utf8 } from "@quorate/base";
+import { OWN_MEMORY, decodeUtf8, utf8 } from "@quorate/base";
 import { compactEvents, NO_COMPACTION, type CompactionProgress } from "../history/compaction";
 import { previousKeyValues, readEvents } from "../history/event-log";
 import { EventRecorder } from "../history/event-recorder";
 import { holdsValue, valueRowBytes } from "../rows/event-row";
-import { encodeReferringLatest, referenceOf, valueBytesOfLatest } from "../rows/latest-row";
+import { encodeReferringLatest, readValueReference, valueBytesOfLatest } from "../rows/latest-row";
 import { range, rangeSlice } from "../ranges/range";
 import type { RangeBudget } from "../ranges/range-budget";
 import { SortedRange } from "../ranges/sorted-range";
-import { versionInLatest } from "../rows/stored-version";
+import { decodeLatestVersion } from "../rows/stored-version";
 import { MvccFixture } from "../../testing/mvcc-fixture";
 import {
   bytes,
-  compareOf,
+  compareRequest,
   deleteRequest,
   lease,
   putRequest,
@@ -22,7 +22,7 @@ import {
 import { evaluateCompare } from "../transactions/compare";
 import type { Event, KeyValue, RangeRequest } from "../model/types";
 import { VALUE_LAYOUT } from "../rows/value-layout";
-import { layoutOf } from "../../testing/old-layouts";
+import { layoutOfFormat } from "../../testing/old-layouts";
 
 const { inlineBytesMax } = VALUE_LAYOUT;
 const zero = Uint8Array.of(0);
@@ -34,7 +34,7 @@ function largeValue(name: string): string {
 /** Keys "k000" and so on, each with a large value. */
 function withKeys(count: number): MvccFixture {
   const store = new MvccFixture();
-  store.layout = layoutOf(3, inlineBytesMax);
+  store.layout = layoutOfFormat(3, inlineBytesMax);
   store.write((session) => {
     for (let n = 0; n < count; n += 1) {
       const key = `k${String(n).padStart(3, "0")}`;
@@ -47,7 +47,7 @@ function withKeys(count: number): MvccFixture {
 
 /** "key=name" for each key-value. */
 function shown(kvs: readonly KeyValue[]): string[] {
-  return kvs.map(({ key, value }) => `${textOf(key)}=${textOf(value).replace(/\.+$/, "")}`);
+  return kvs.map(({ key, value }) => `${decodeUtf8(key)}=${decodeUtf8(value).replace(/\.+$/, "")}`);
 }
 
 function shownAt(store: MvccFixture, rest: Partial<RangeRequest> = {}): string[] {
@@ -98,7 +98,7 @@ describe("a small value of an updated key", () => {
     const columns = (["event", "history", "latest"] as const).filter((column) => {
       using rows = store.scan(column, bytes(""), undefined);
       for (let row = rows.next(); row !== undefined; row = rows.next())
-        if (textOf(row.value).includes(value)) return true;
+        if (decodeUtf8(row.value).includes(value)) return true;
       return false;
     });
     expect(columns).toEqual(expected);
@@ -161,8 +161,8 @@ describe("a large value", () => {
 
   it("is read only by compares of values", () => {
     const store = withKeys(5);
-    const holdsAll = (target: Parameters<typeof compareOf>[1]): boolean =>
-      evaluateCompare(store, compareOf("k", target, "greater", "l"), store.revision);
+    const holdsAll = (target: Parameters<typeof compareRequest>[1]): boolean =>
+      evaluateCompare(store, compareRequest("k", target, "greater", "l"), store.revision);
     expect(holdsAll({ kind: "version", operand: 0 })).toBe(true);
     expect(valuesRead(store)).toBe(0);
     expect(holdsAll({ kind: "value", operand: bytes("a") })).toBe(true);
@@ -228,8 +228,8 @@ describe("a large value", () => {
     const events = store.write((session) => session.deleteRange(deleteRequest(zero, zero)));
     store.lookups = [];
     const previous = previousKeyValues(store, events, revision(-1));
-    expect(previous.map((kv) => textOf(kv!.value).slice(0, 4))).toEqual(
-      events.map(({ kv }) => textOf(kv.key)),
+    expect(previous.map((kv) => decodeUtf8(kv!.value).slice(0, 4))).toEqual(
+      events.map(({ kv }) => decodeUtf8(kv.key)),
     );
     expect(store.lookups).toEqual([
       ["history", 10],
@@ -245,12 +245,12 @@ describe("a batch with large values", () => {
       (session) => session.put(putRequest("k000", largeValue("new"))),
       (session) => {
         const { prevKv } = session.put(putRequest("k000", largeValue("newer"), { prevKv: true }));
-        expect(textOf(prevKv!.value)).toBe(largeValue("new"));
+        expect(decodeUtf8(prevKv!.value)).toBe(largeValue("new"));
         const sorted = rangeRequest(zero, zero, { sortTarget: "value", sortOrder: "descend" });
         const { kvs } = range(session.view, sorted, session.visibleRevision);
-        expect(kvs.map(({ value }) => textOf(value))).toEqual([largeValue("newer"), largeValue("k001")]);
+        expect(kvs.map(({ value }) => decodeUtf8(value))).toEqual([largeValue("newer"), largeValue("k001")]);
         const { prevKvs } = session.deleteRange(deleteRequest(zero, zero, true));
-        expect(prevKvs.map(({ value }) => textOf(value))).toEqual([largeValue("newer"), largeValue("k001")]);
+        expect(prevKvs.map(({ value }) => decodeUtf8(value))).toEqual([largeValue("newer"), largeValue("k001")]);
       },
     );
     expect(shownAt(store, { revision: revision(3) })).toEqual(["k000=new", "k001=k001"]);
@@ -394,8 +394,8 @@ describe("the row of a version with a large value", () => {
     };
     const reference = { valueBytes: 2 ** 31, rowBytes: 2 ** 31 + 20, sub: 7 };
     const row = encodeReferringLatest(fields, reference, OWN_MEMORY);
-    expect(versionInLatest(utf8("k"), row)).toMatchObject(fields);
-    expect(referenceOf(row)).toEqual(reference);
+    expect(decodeLatestVersion(utf8("k"), row)).toMatchObject(fields);
+    expect(readValueReference(row)).toEqual(reference);
     expect(valueBytesOfLatest(row)).toBe(2 ** 31);
   });
 });

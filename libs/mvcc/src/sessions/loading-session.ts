@@ -1,10 +1,10 @@
-import { compareBytes, copyOf } from "@quorate/base";
+import { compareBytes, copyBytes } from "@quorate/base";
 import { ByteWriter } from "../rows/byte-writer";
 import type { CompactionProgress } from "../history/compaction";
 import { EventRecorder, EVENT_ROW_BYTES } from "../history/event-recorder";
 import { decodeEventRow, encodeEvent, eventRow } from "../rows/event-row";
 import { OverlayView } from "../overlay/overlay-view";
-import { versionInLatest, withValue } from "../rows/stored-version";
+import { decodeLatestVersion, withValue } from "../rows/stored-version";
 import { UnreadValue } from "../model/unread-value";
 import type { Event, KeyValue, Revision } from "../model/types";
 import type { ValueLayout } from "../rows/value-layout";
@@ -48,8 +48,8 @@ export class LoadingSession {
    */
   load(change: LoadedChange): KeyValue | undefined {
     const { kind, main, sub, kv } = change;
-    const entry = this.#overlay.entries.of(kv.key);
-    const superseded = entry.row && withValue(this.#overlay, versionInLatest(entry.key, entry.row));
+    const entry = this.#overlay.entries.getOrLoad(kv.key);
+    const superseded = entry.row && withValue(this.#overlay, decodeLatestVersion(entry.key, entry.row));
     if (kind === "delete") this.#overlay.changes.delete(entry, main);
     else this.#overlay.changes.put(entry, kv, sub);
     const { supersededRevision, historyBytes } = entry;
@@ -79,8 +79,8 @@ export function forgetKey(
 ): { readonly kv: KeyValue; readonly freedBytes: number } | undefined {
   const stored = view.get("latest", key);
   if (stored === undefined) return undefined;
-  const row = copyOf(stored);
-  const version = versionInLatest(key, row);
+  const row = copyBytes(stored);
+  const version = decodeLatestVersion(key, row);
   const kv = withValue(view, version);
   let freedBytes = key.length + row.length;
   batch.del("latest", key);

@@ -59,7 +59,7 @@ export class ReplaySession {
       throw new ReplayMismatchError(
         `change ${main}.${sub} doesn't follow revision ${this.#revision}: the changes between them are missing`,
       );
-    const entry = this.#overlay.entries.of(kv.key);
+    const entry = this.#overlay.entries.getOrLoad(kv.key);
     const versionBefore = entry.row === undefined ? 0 : versionOfLatest(entry.row);
     const isExpected = event.kind === "delete" ? entry.row !== undefined : kv.version === versionBefore + 1;
     if (event.kind === "delete") this.#overlay.changes.delete(entry, main);

@@ -5,15 +5,15 @@ import { EventRecorder } from "../history/event-recorder";
 import {
   historyKey,
   isReferringHistory,
-  supersedingOf,
+  readSupersedingRevision,
   valueOfHistory,
   versionFieldsOfHistory,
 } from "../rows/history-row";
-import { encodeLatest, encodeReferringLatest, modOfLatest, referenceOf } from "../rows/latest-row";
+import { encodeLatest, encodeReferringLatest, modRevisionOfLatest, readValueReference } from "../rows/latest-row";
 import { ReplayMismatchError } from "./replay-session";
 import type { Event, Revision } from "../model/types";
 import type { ReadView, WriteBatch } from "../model/view";
-import { separateLatestOf, endRowKey } from "../migrations/separate-values";
+import { toSeparateLatestRow, endRowKey } from "../migrations/separate-values";
 
 /**
  * Undoes all changes after `target`, with one batch per event row.
@@ -64,14 +64,14 @@ function undoEvents(view: ReadView, batch: WriteBatch, events: readonly Event[],
     restored.add(name);
     const latest = view.get("latest", kv.key);
     // An earlier event row has already restored the key.
-    if (latest !== undefined && modOfLatest(latest) <= target) continue;
+    if (latest !== undefined && modRevisionOfLatest(latest) <= target) continue;
     if (supersededRevision === 0) {
       batch.del("latest", kv.key);
       continue;
     }
     const row = view.get("history", key);
     if (row === undefined) throw new ReplayMismatchError(`the version before change ${main} is missing`);
-    const isSeparate = supersedingOf(row) === 0;
+    const isSeparate = readSupersedingRevision(row) === 0;
     batch.put("latest", kv.key, toLatestRow(supersededRevision, row, isSeparate));
     batch.del("history", isSeparate ? endRowKey(key) : key);
   }
@@ -80,8 +80,8 @@ function undoEvents(view: ReadView, batch: WriteBatch, events: readonly Event[],
 /** Makes the `latest` row of a version from its `history` row. */
 function toLatestRow(modRevision: Revision, row: Uint8Array, isSeparate: boolean): Uint8Array {
   const fields = { modRevision, ...versionFieldsOfHistory(row) };
-  if (isReferringHistory(row)) return encodeReferringLatest(fields, referenceOf(row), OWN_MEMORY);
+  if (isReferringHistory(row)) return encodeReferringLatest(fields, readValueReference(row), OWN_MEMORY);
   const { createRevision, version, lease } = fields;
   const inline = encodeLatest(createRevision, modRevision, version, lease, valueOfHistory(row), OWN_MEMORY);
-  return isSeparate ? separateLatestOf(inline) : inline;
+  return isSeparate ? toSeparateLatestRow(inline) : inline;
 }

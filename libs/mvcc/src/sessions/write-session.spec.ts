@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { range } from "../ranges/range";
 import { MvccFixture, shown } from "../../testing/mvcc-fixture";
 import { bytes, deleteRequest, lease, putRequest, rangeRequest, revision } from "../../testing/requests";
@@ -110,7 +110,7 @@ describe("WriteSession", () => {
     const store = new MvccFixture();
     const state = (): [string, bigint] => {
       const kv = range(store, rangeRequest("k"), store.revision).kvs[0]!;
-      return [textOf(kv.value), kv.lease];
+      return [decodeUtf8(kv.value), kv.lease];
     };
     store.write((session) => session.put(putRequest("k", "v", { lease: lease(7n) })));
     store.write((session) => session.put(putRequest("k", "w", { ignoreLease: true })));
@@ -128,7 +128,7 @@ describe("WriteSession", () => {
       const response = session.deleteRange(deleteRequest("a", "z", true));
       expect(response).toMatchObject({ deleted: 2, revision: 3 });
       expect(shown(response.prevKvs)).toEqual(["a=1", "b=2"]);
-      expect(session.events.map((event) => `${event.main}.${event.sub} ${textOf(event.kv.key)}`)).toEqual([
+      expect(session.events.map((event) => `${event.main}.${event.sub} ${decodeUtf8(event.kv.key)}`)).toEqual([
         "3.0 a",
         "3.1 b",
       ]);

@@ -1,19 +1,19 @@
-import { binaryString, ByteArena, copyOf, invariant, pushAll } from "@quorate/base";
+import { binaryString, ByteArena, copyBytes, invariant, pushAll } from "@quorate/base";
 import type { Deletion, EarlyWrites } from "../overlay/batch-deletions";
 import { changedPrefixes } from "./changed-prefixes";
 import type { StoreRevisions } from "../transactions/checks";
 import type { EventRecorder } from "../history/event-recorder";
 import { decodeEventRow, tombstone } from "../rows/event-row";
-import { historyBytesOf } from "../rows/history-row";
-import { isEmptyRange, isSingleKey, upperEndOf } from "../model/key-range";
+import { historyRowBytes } from "../rows/history-row";
+import { isEmptyRange, isSingleKey, upperBound } from "../model/key-range";
 import type { LatestEntry } from "../overlay/latest-entry";
 import {
-  createOfLatest,
+  createRevisionOfLatest,
   isLeased,
   leaseOfLatest,
-  liveBytesOf,
-  modOfLatest,
-  referenceOf,
+  liveKeyValueBytes,
+  modRevisionOfLatest,
+  readValueReference,
   valueBytesOfLatest,
   versionOfLatest,
 } from "../rows/latest-row";
@@ -37,7 +37,7 @@ import {
   type TxnRequest,
   type StoredVersion,
 } from "../model/types";
-import { versionInLatest, withValue, withValues } from "../rows/stored-version";
+import { decodeLatestVersion, withValue, withValues } from "../rows/stored-version";
 import type { ValueLayout } from "../rows/value-layout";
 import type { ReadView, Row, WriteBatch } from "../model/view";
 
@@ -244,9 +244,9 @@ export class WriteSession implements TxnStore, StoreRevisions {
   put(request: PutRequest): PutResponse {
     this.#writeStepIfDue();
     const main = this.#nextRevision;
-    const entry = this.#overlay.entries.of(request.key);
+    const entry = this.#overlay.entries.getOrLoad(request.key);
     const oldRow = entry.row;
-    const createRevision = oldRow === undefined ? main : createOfLatest(oldRow);
+    const createRevision = oldRow === undefined ? main : createRevisionOfLatest(oldRow);
     const version = oldRow === undefined ? 1 : versionOfLatest(oldRow) + 1;
     const oldLease = oldRow === undefined ? NO_LEASE : leaseOfLatest(oldRow);
     const lease = oldRow !== undefined && request.ignoreLease ? oldLease : request.lease;
@@ -261,7 +261,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const kv = { key: entry.key, createRevision, modRevision: main, version, value, lease };
     kv.value = this.#overlay.changes.put(entry, kv, this.#nextSub);
     if (lease !== oldLease) this.#attachments.moved(entry.key, oldLease, lease);
-    this.sizes?.resized(entry.key, liveBytesOf(entry.key, oldRow), entry.key.length + value.length, this);
+    this.sizes?.resized(entry.key, liveKeyValueBytes(entry.key, oldRow), entry.key.length + value.length, this);
     this.#record("put", entry, kv);
     if (this.#txn !== undefined) this.#txn.puts += 1;
     const prevKv = request.prevKv ? oldKv : undefined;
@@ -276,15 +276,15 @@ export class WriteSession implements TxnStore, StoreRevisions {
       if (entry.row === undefined) return;
       // A value that the same command has put can't be read after its deletion.
       const isNew = entry.changedIn === this.#nextRevision;
-      const version = versionInLatest(entry.key, entry.row);
+      const version = decodeLatestVersion(entry.key, entry.row);
       if (request.prevKv) previous.push(isNew ? withValue(this.#overlay, version) : version);
       this.#delete(entry, entry.row);
       deleted += 1;
     };
-    if (isSingleKey(request)) remove(this.#overlay.entries.of(request.key));
+    if (isSingleKey(request)) remove(this.#overlay.entries.getOrLoad(request.key));
     else if (!isEmptyRange(request)) {
       const onBulkDeleted = (key: Uint8Array, row: Uint8Array): void => {
-        if (request.prevKv) previous.push(versionInLatest(PREV_KV_ARENA.copy(key), PREV_KV_ARENA.copy(row)));
+        if (request.prevKv) previous.push(decodeLatestVersion(PREV_KV_ARENA.copy(key), PREV_KV_ARENA.copy(row)));
         this.#recordBulkDelete(key, row);
         deleted += 1;
       };
@@ -293,7 +293,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
         this.#writeStepIfDue();
         from = this.#overlay.deletions.deleteRange(
           from,
-          upperEndOf(request),
+          upperBound(request),
           deletion,
           () => this.#isStepDue,
         );
@@ -332,7 +332,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const growth = this.#overlay.flush(batch);
     if (this.#bulkDeletes === 0 || this.hasSteps) return growth + this.#recorder.flush(batch);
     const put = (column: "event", key: Uint8Array, value: Uint8Array): void => {
-      this.#eventRows.push({ key: copyOf(key), value: copyOf(value) });
+      this.#eventRows.push({ key: copyBytes(key), value: copyBytes(value) });
       batch.put(column, key, value);
     };
     return growth + this.#recorder.flush({ put });
@@ -370,10 +370,10 @@ export class WriteSession implements TxnStore, StoreRevisions {
     if (txn === undefined) return [];
     const main = this.#nextRevision;
     return txn.keysChangedTwice.flatMap(({ key, putsBeforeLast }) => {
-      const entry = this.#overlay.entries.of(key);
+      const entry = this.#overlay.entries.getOrLoad(key);
       if (entry.changedIn !== main) return [];
       if (entry.changed && entry.holdsValue && txn.puts <= putsBeforeLast)
-        this.#recorder.dropValue(main, referenceOf(entry.row!).sub);
+        this.#recorder.dropValue(main, readValueReference(entry.row!).sub);
       return entry;
     });
   }
@@ -383,7 +383,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
   }
 
   #keyValue(key: Uint8Array, row: Uint8Array): KeyValue {
-    return withValue(this.#overlay, versionInLatest(key, row));
+    return withValue(this.#overlay, decodeLatestVersion(key, row));
   }
 
   #delete(entry: LatestEntry, row: Uint8Array): void {
@@ -391,17 +391,17 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const lease = leaseOfLatest(row);
     this.#overlay.changes.delete(entry, main);
     if (lease !== NO_LEASE) this.#attachments.moved(entry.key, lease, NO_LEASE);
-    this.sizes?.resized(entry.key, liveBytesOf(entry.key, row), 0, this);
+    this.sizes?.resized(entry.key, liveKeyValueBytes(entry.key, row), 0, this);
     this.#record("delete", entry, tombstone(entry.key, main));
   }
 
   /** Records the event of a stored row that the overlay has already deleted in bulk. */
   #recordBulkDelete(key: Uint8Array, row: Uint8Array): void {
-    const supersededRevision = modOfLatest(row);
-    const historyBytes = historyBytesOf(key, valueBytesOfLatest(row));
+    const supersededRevision = modRevisionOfLatest(row);
+    const historyBytes = historyRowBytes(key, valueBytesOfLatest(row));
     const metadata = { main: this.#nextRevision, sub: this.#nextSub, supersededRevision, historyBytes };
     if (isLeased(row)) this.#attachments.moved(key, leaseOfLatest(row), NO_LEASE);
-    this.sizes?.resized(key, liveBytesOf(key, row), 0, this);
+    this.sizes?.resized(key, liveKeyValueBytes(key, row), 0, this);
     this.#recorder.appendDelete(key, metadata);
     this.#changedBytes += CHANGE_BYTES + key.length + row.length;
     this.#bulkDeletes += 1;

@@ -1,7 +1,7 @@
 import { isSingleKey } from "../model/key-range";
 import { openStoredVersions } from "../ranges/open-versions";
-import { isFiltered, KEY_VALUE_BYTES, passes, sizeOf } from "../ranges/range-rows";
-import { operationsOf, type TxnPath } from "./txn";
+import { isFiltered, KEY_VALUE_BYTES, passes, sizeInResponse } from "../ranges/range-rows";
+import { executedOperations, type TxnPath } from "./txn";
 import type { KeyRange, RangeRequest, Revision, TxnRequest } from "../model/types";
 import type { ReadView } from "../model/view";
 
@@ -29,7 +29,7 @@ export function isDeletionTooLarge(limits: ResponseSizeLimits, keys: KeyRange): 
 export function isTxnTooLarge(limits: ResponseSizeLimits, txn: TxnRequest, path: TxnPath): boolean {
   const returned: ReturnedRange[] = [];
   let putBytes = 0;
-  for (const op of operationsOf(txn, path)) {
+  for (const op of executedOperations(txn, path)) {
     if (op.kind === "put") {
       const { key, value, prevKv } = op.request;
       putBytes += key.length + value.length + KEY_VALUE_BYTES;
@@ -79,7 +79,7 @@ function measureReturnedBytes({ view, revision }: ResponseSizeLimits, { keys, ra
       const version = versions.next();
       if (version === undefined) break;
       if (range !== undefined && !passes(range, version)) continue;
-      const size = sizeOf(version, range?.keysOnly === true);
+      const size = sizeInResponse(version, range?.keysOnly === true);
       bytes += size;
       largest = Math.max(largest, size);
       count += 1;

@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import { evaluateCompare } from "./compare";
 import { MvccFixture } from "../../testing/mvcc-fixture";
-import { compareOf, lease, putRequest } from "../../testing/requests";
+import { compareRequest, lease, putRequest } from "../../testing/requests";
 import type { Compare, CompareTarget } from "../model/types";
 
 type Result = Compare["result"];
@@ -40,7 +40,7 @@ describe("a compare", () => {
     ["missing", "never", { kind: "value", operand: utf8("m") }],
   ])("of %s finds the stored value %s the given %o", (key, actual, target) => {
     for (const result of RESULTS) {
-      expect([result, evaluateCompare(store, compareOf(key, target, result), store.revision)]).toEqual([
+      expect([result, evaluateCompare(store, compareRequest(key, target, result), store.revision)]).toEqual([
         result,
         TRUE_FOR[actual]!.includes(result),
       ]);
@@ -49,14 +49,14 @@ describe("a compare", () => {
 
   it("of a range holds if it holds for every key", () => {
     const over = (operand: number): boolean =>
-      evaluateCompare(store, compareOf("a", { kind: "mod", operand }, "greater", "c"), store.revision);
+      evaluateCompare(store, compareRequest("a", { kind: "mod", operand }, "greater", "c"), store.revision);
     expect(over(2)).toBe(true);
     expect(over(3)).toBe(false);
   });
 
   it("of a range without keys compares one missing key", () => {
     const none = (target: CompareTarget): boolean =>
-      evaluateCompare(store, compareOf("x", target, "equal", "z"), store.revision);
+      evaluateCompare(store, compareRequest("x", target, "equal", "z"), store.revision);
     expect(none({ kind: "create", operand: 0 })).toBe(true);
     expect(none({ kind: "value", operand: utf8("") })).toBe(false);
   });

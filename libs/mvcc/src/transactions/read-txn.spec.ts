@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { MvccFixture, shown } from "../../testing/mvcc-fixture";
 import {
-  compareOf,
+  compareRequest,
   deleteRequest,
   putRequest,
   rangeRequest,
@@ -66,7 +66,7 @@ describe("ReadTxn", () => {
         fc.integer({ min: 1, max: 30 }),
         (success, failure, below, rows) => {
           const store = filled(25);
-          const compare = compareOf("k", { kind: "mod", operand: revision(below) }, "less", "l");
+          const compare = compareRequest("k", { kind: "mod", operand: revision(below) }, "less", "l");
           const txn = txnRequest({ compare: [compare], success, failure });
           const { revision: at } = store;
           const refuse = (): never => {

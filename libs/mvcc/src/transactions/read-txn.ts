@@ -6,7 +6,7 @@ import { isSingleKey } from "../model/key-range";
 import { openVersions } from "../ranges/open-versions";
 import { rangeSlice } from "../ranges/range";
 import { isSpent, type RangeBudget } from "../ranges/range-budget";
-import { bytesOf } from "../ranges/range-rows";
+import { versionBytes } from "../ranges/range-rows";
 import { RESTARTS_MAX, SortedRange } from "../ranges/sorted-range";
 import type {
   Compare,
@@ -171,7 +171,7 @@ export class ReadTxn implements Disposable {
   }
 
   #addToResponseSize(kv: KeyValue): KeyValue {
-    this.#responseBytes += bytesOf(kv);
+    this.#responseBytes += versionBytes(kv);
     return kv;
   }
 }

@@ -1,6 +1,6 @@
 import { binaryString } from "@quorate/base";
 import { rangeContains } from "../model/key-range";
-import { operationsOf, type TxnPath } from "./txn";
+import { executedOperations, type TxnPath } from "./txn";
 import type { KeyRange, TxnRequest } from "../model/types";
 
 /** A key that a transaction puts, and also deletes or puts again. */
@@ -30,7 +30,7 @@ export class RunningTxn {
       { readonly key: Uint8Array; readonly putsBefore: number; readonly isRepeated: boolean }
     >();
     let putsBefore = 0;
-    for (const op of operationsOf(this.request, this.path)) {
+    for (const op of executedOperations(this.request, this.path)) {
       if (op.kind === "delete-range") deletions.push({ range: op.request, putsBefore });
       if (op.kind !== "put") continue;
       const { key } = op.request;

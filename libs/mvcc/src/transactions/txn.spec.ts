@@ -1,9 +1,9 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { ResponseBudget } from "../ranges/answer-room";
 import { checkTxn, choosePath, runTxn } from "./txn";
 import { MvccFixture } from "../../testing/mvcc-fixture";
 import {
-  compareOf,
+  compareRequest,
   deleteRequest,
   lease,
   putRequest,
@@ -32,7 +32,7 @@ const get = (key: string, rest: Partial<RangeRequest> = {}): RequestOp => ({
 });
 const txn = (parts: Partial<TxnRequest>): RequestOp => ({ kind: "txn", request: txnRequest(parts) });
 const exists = (key: string): TxnRequest["compare"][number] =>
-  compareOf(key, { kind: "version", operand: 0 }, "greater");
+  compareRequest(key, { kind: "version", operand: 0 }, "greater");
 
 const leases = { has: (id: bigint): boolean => id === 7n };
 
@@ -66,7 +66,7 @@ function line(op: ResponseOp): string {
   if (op.kind === "txn") return transcript(op.response);
   if (op.kind === "put") return `put@${op.response.revision}`;
   if (op.kind === "delete-range") return `deleted${op.response.deleted}@${op.response.revision}`;
-  return `${op.response.kvs.map((kv) => `${textOf(kv.key)}=${textOf(kv.value)}`).join()}@${op.response.revision}`;
+  return `${op.response.kvs.map((kv) => `${decodeUtf8(kv.key)}=${decodeUtf8(kv.value)}`).join()}@${op.response.revision}`;
 }
 
 describe("a transaction", () => {

@@ -106,7 +106,7 @@ export function runTxn(
   path: TxnPath,
   budget: ResponseBudget | undefined,
 ): TxnResponse {
-  if (budget === undefined) applyWritesOnly(store, operationsOf(txn, path));
+  if (budget === undefined) applyWritesOnly(store, executedOperations(txn, path));
   const responses =
     budget === undefined ? [] : new TxnRunner(new Operations(store, budget), path).run(txn).responses;
   // Only the outermost response has the store's revision in its header. In nested ones it is empty.
@@ -156,7 +156,7 @@ class TxnRunner {
 }
 
 /** The operations that run, in order, including those of nested transactions. */
-export function operationsOf(txn: TxnRequest, path: TxnPath): readonly RequestOp[] {
+export function executedOperations(txn: TxnRequest, path: TxnPath): readonly RequestOp[] {
   if (path.length === 1) return takenBranch(txn, path, 0);
   const operations: RequestOp[] = [];
   addOperations(operations, txn, path, 0);

@@ -37,7 +37,7 @@ export function isShortOfferRequest(bytes: Uint8Array, range: RangeRequest): boo
  *
  * @throws {DecodeError}
  */
-export function offerRequestOf(range: Uint8Array): OfferRequest | undefined {
+export function decodeOfferRequest(range: Uint8Array): OfferRequest | undefined {
   if (!hasOfferRequest(range)) return undefined;
   const { offer } = decodeMessage("OfferMark", OfferMark, range);
   return {

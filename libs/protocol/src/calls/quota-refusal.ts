@@ -61,7 +61,7 @@ export function quotaDetails({ prefix, user, name, limit, use, retryMs }: QuotaR
 }
 
 /** Reads {@link quotaDetails}. @returns `undefined` if there are none, or they can't be read. */
-export function quotaRefusalOf(details: string | undefined): QuotaRefusal | undefined {
+export function parseQuotaDetails(details: string | undefined): QuotaRefusal | undefined {
   if (details === undefined || details === "") return undefined;
   try {
     const { prefix = "", user = "", resource, limit, used, retryMs } = JSON.parse(details) as QuotaDetails;

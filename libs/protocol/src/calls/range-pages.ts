@@ -28,7 +28,7 @@ const COUNT = tag(4, VARINT);
  *
  * @throws {DecodeError} It isn't such a response.
  */
-export function rangePageOf(response: Uint8Array): RangePage {
+export function splitRangeResponse(response: Uint8Array): RangePage {
   try {
     return readRangeFields(response);
   } catch (cause) {
@@ -98,7 +98,7 @@ export function encodeRangeTail({ more, count }: RangeEnd): Uint8Array {
  * Reads the revision from the header of an encoded etcdserverpb response. Works only for responses of our own nodes,
  * which write the header first. Returns 0 if there is none, as in responses that aren't about keys.
  */
-export function headerRevisionOf(response: Uint8Array): number {
+export function decodeHeaderRevision(response: Uint8Array): number {
   if (response[0] !== HEADER) return 0;
   const reader = Reader.create(response);
   reader.uint32();

@@ -34,7 +34,7 @@ export function writeStampText({ client, sequence, givenUp: highestAbandoned, re
  *
  * @returns `undefined` if the text is no stamp.
  */
-export function writeStampOf(text: string): WriteStamp | undefined {
+export function parseWriteSequence(text: string): WriteStamp | undefined {
   const fields = HEADER_PATTERN.exec(text);
   if (fields === null) return undefined;
   const [, client, sequence, highestAbandoned, repeatsKeys, epoch] = fields;
@@ -53,6 +53,6 @@ export function epochDetails(epoch: string): string {
   return JSON.stringify({ epoch });
 }
 
-export function epochIn(details: string): string {
+export function parseEpochDetails(details: string): string {
   return (JSON.parse(details) as { readonly epoch: string }).epoch;
 }

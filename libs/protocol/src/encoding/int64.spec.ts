@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import Long from "long";
 import { DecodeError } from "./errors";
-import { counterOf, saturatingNumber, signedId, unsignedId, wireId } from "./int64";
+import { toSafeCounter, saturatingNumber, signedId, unsignedId, wireId } from "./int64";
 
 const MAX = Number.MAX_SAFE_INTEGER;
 const signed = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
@@ -37,9 +37,9 @@ describe("saturatingNumber", () => {
 
 describe("counterOf", () => {
   it("is exact up to 2^53-1 and refuses more", () => {
-    expect(counterOf(Long.fromNumber(MAX, true), "term")).toBe(MAX);
-    expect(() => counterOf(Long.fromString("9007199254740992", true), "term")).toThrow(DecodeError);
-    expect(() => counterOf(Long.MAX_UNSIGNED_VALUE, "term")).toThrow("Cannot decode term");
+    expect(toSafeCounter(Long.fromNumber(MAX, true), "term")).toBe(MAX);
+    expect(() => toSafeCounter(Long.fromString("9007199254740992", true), "term")).toThrow(DecodeError);
+    expect(() => toSafeCounter(Long.MAX_UNSIGNED_VALUE, "term")).toThrow("Cannot decode term");
   });
 });
 

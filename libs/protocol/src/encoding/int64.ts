@@ -28,7 +28,7 @@ export function saturatingNumber(value: WireInt64): number {
  * Converts an unsigned 64-bit counter to a number. @throws {DecodeError} It is above 2^53-1, which no correct sender
  * reaches.
  */
-export function counterOf(value: WireInt64 | null | undefined, field: string): number {
+export function toSafeCounter(value: WireInt64 | null | undefined, field: string): number {
   if (value == null) return 0;
   if (typeof value === "number") return value;
   const number = (value.high >>> 0) * TWO_TO_32 + (value.low >>> 0);
@@ -37,7 +37,7 @@ export function counterOf(value: WireInt64 | null | undefined, field: string): n
 }
 
 export function revisionOf(value: WireInt64 | null | undefined): Revision {
-  return counterOf(value, "revision") as Revision;
+  return toSafeCounter(value, "revision") as Revision;
 }
 
 /** Converts an unsigned 64-bit id (of a cluster or member) to a bigint from 0 to 2^64-1. */

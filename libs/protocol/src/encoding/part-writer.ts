@@ -1,4 +1,4 @@
-import { copyOf, invariant } from "@quorate/base";
+import { copyBytes, invariant } from "@quorate/base";
 import type { LeaseId } from "@quorate/mvcc";
 import { wireId } from "./int64";
 
@@ -41,7 +41,7 @@ export class PartWriter {
 
   /** Takes the last part, which may be empty. Nothing may be written after that. */
   takeLast(): Uint8Array {
-    const last = copyOf(this.#part.subarray(0, this.#used));
+    const last = copyBytes(this.#part.subarray(0, this.#used));
     this.#part = EMPTY;
     return last;
   }
@@ -80,7 +80,7 @@ export class PartWriter {
   }
 
   /** Like `bytes`, for a part of a buffer. An empty field is omitted. */
-  bytesIn(field: number, source: Buffer, start: number, length: number): void {
+  bytesSlice(field: number, source: Buffer, start: number, length: number): void {
     if (length === 0) return;
     this.begin(field, length);
     if (length > this.#part.length - this.#used) return this.raw(source.subarray(start, start + length));

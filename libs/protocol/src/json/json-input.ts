@@ -30,7 +30,7 @@ interface JsonLocation {
 }
 
 /** Converts `json` to a message object that reflection can encode. @throws {JsonMappingError} */
-export function messageOfJson(type: Type, json: JsonValue, options: JsonInputOptions = {}): MessageObject {
+export function jsonToMessage(type: Type, json: JsonValue, options: JsonInputOptions = {}): MessageObject {
   return readMessage(type, json, { options, path: "", depth: 0 });
 }
 

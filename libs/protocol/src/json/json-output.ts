@@ -10,7 +10,7 @@ export interface JsonOutputOptions {
 }
 
 /** Converts a message that reflection has decoded to JSON. */
-export function jsonOfMessage(
+export function decodedMessageToJson(
   type: Type,
   message: Message,
   options: JsonOutputOptions = {},
@@ -34,7 +34,7 @@ function valueToJson(field: Field, value: unknown, options: JsonOutputOptions): 
   if (field.resolvedType instanceof Enum) {
     return field.resolvedType.valuesById[value as number] ?? (value as number);
   }
-  if (field.resolvedType !== null) return jsonOfMessage(field.resolvedType, value as Message, options);
+  if (field.resolvedType !== null) return decodedMessageToJson(field.resolvedType, value as Message, options);
   if (value instanceof Uint8Array) {
     const bytes = Buffer.isBuffer(value) ? value : Buffer.from(value.buffer, value.byteOffset, value.length);
     if (options.text !== true) return bytes.toString("base64");

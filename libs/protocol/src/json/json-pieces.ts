@@ -1,7 +1,7 @@
 import { Reader, type Field, type Type } from "protobufjs/light";
 import { DecodeError } from "../encoding/errors";
 import { findMessageType } from "./json-schema";
-import { jsonOfMessage, type JsonOutputOptions } from "./json-output";
+import { decodedMessageToJson, type JsonOutputOptions } from "./json-output";
 import { decodeMessage } from "../encoding/messages";
 
 /**
@@ -77,8 +77,8 @@ function* messageChunks(type: Type, bytes: Uint8Array, options: JsonOutputOption
   yield Buffer.from(`${openList === undefined ? "" : "]"}${separator === "{" ? "{" : ""}}`);
 }
 
-function decodeToJson(type: Type, bytes: Uint8Array, options: JsonOutputOptions): ReturnType<typeof jsonOfMessage> {
-  return jsonOfMessage(type, decodeMessage(type.name, type, bytes), options);
+function decodeToJson(type: Type, bytes: Uint8Array, options: JsonOutputOptions): ReturnType<typeof decodedMessageToJson> {
+  return decodedMessageToJson(type, decodeMessage(type.name, type, bytes), options);
 }
 
 /** Groups small occurrences of a field. A large occurrence is a run of its own. */

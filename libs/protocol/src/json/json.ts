@@ -1,8 +1,8 @@
 import { LIST_ENTRIES_MAX } from "./list-entries";
 import { decodeMessage } from "../encoding/messages";
 import { findMessageType, type JsonValue } from "./json-schema";
-import { jsonOfMessage, type JsonOutputOptions } from "./json-output";
-import { messageOfJson, type JsonInputOptions } from "./json-input";
+import { decodedMessageToJson, type JsonOutputOptions } from "./json-output";
+import { jsonToMessage, type JsonInputOptions } from "./json-input";
 
 // The JSON mapping of proto3 as in etcd's HTTP gateway: names as in the protos, 64-bit integers as strings, bytes in
 // base64, enums by name. It is slower than protobuf, because it uses reflection instead of generated code.
@@ -47,7 +47,7 @@ export type { JsonInputOptions, JsonOutputOptions };
  */
 export function messageFromJson(type: string, json: JsonValue, options?: JsonInputOptions): Uint8Array {
   const schema = findMessageType(type);
-  return schema.encode(messageOfJson(schema, json, options)).finish();
+  return schema.encode(jsonToMessage(schema, json, options)).finish();
 }
 
 /**
@@ -62,7 +62,7 @@ export function messageToJson(
   options?: JsonOutputOptions,
 ): { [name: string]: JsonValue } {
   const schema = findMessageType(type);
-  return jsonOfMessage(schema, decodeMessage(type, schema, bytes), options);
+  return decodedMessageToJson(schema, decodeMessage(type, schema, bytes), options);
 }
 
 /** How many object fields are allowed for each list entry. An operation of a transaction usually has three or four. */

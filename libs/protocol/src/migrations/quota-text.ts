@@ -1,4 +1,4 @@
-import { bytesOfBinaryString, EMPTY_BYTES, textOf } from "@quorate/base";
+import { binaryStringToBytes, EMPTY_BYTES, decodeUtf8 } from "@quorate/base";
 import { QUOTA_UNITS, type QuotaRefusal } from "../calls/quota-refusal";
 
 const QUOTA_ERROR_PATTERN =
@@ -10,20 +10,20 @@ const QUOTA_ERROR_PATTERN =
  *
  * @returns `undefined` for the text of another error.
  */
-export function quotaRefusalInText(text: string): QuotaRefusal | undefined {
+export function parseLegacyQuotaError(text: string): QuotaRefusal | undefined {
   const [, kind, escapedName = "", limit, unit, use, retryMs] = QUOTA_ERROR_PATTERN.exec(text) ?? [];
   const name = (Object.keys(QUOTA_UNITS) as QuotaRefusal["name"][]).find(
     (each) => QUOTA_UNITS[each] === unit,
   );
   if (name === undefined) return undefined;
-  const bytes = bytesOfBinaryString(
+  const bytes = binaryStringToBytes(
     escapedName.replace(/\\x([0-9a-f]{2})/g, (_, digits: string) =>
       String.fromCharCode(Number.parseInt(digits, 16)),
     ),
   );
   return {
     prefix: kind === "prefix" ? bytes : EMPTY_BYTES,
-    user: kind === "user" ? textOf(bytes) : "",
+    user: kind === "user" ? decodeUtf8(bytes) : "",
     name,
     limit: Number(limit),
     use: Number(use),

@@ -1,5 +1,5 @@
 import { declaredRpcs, messageClassOf, rpcSchemaOf } from "./declared-rpcs";
-import { natsSubjectOf, operationAt, operationNames, OPERATIONS } from "./operations";
+import { natsSubjectOf, operationForSubject, operationNames, OPERATIONS } from "./operations";
 
 describe("the table of operations", () => {
   it("has a row for each operation of the proto files, and no other rows", () => {
@@ -13,8 +13,8 @@ describe("the table of operations", () => {
   it("gives no two operations one subject", () => {
     const subjects = operationNames().flatMap((name) => natsSubjectOf(name) ?? []);
     expect(subjects).toEqual([...new Set(subjects)]);
-    expect(operationAt("kv.deleterange")).toBe("etcdserverpb.KV/DeleteRange");
-    expect(operationAt("lease.keepalive")).toBe("etcdserverpb.Lease/LeaseKeepAlive");
+    expect(operationForSubject("kv.deleterange")).toBe("etcdserverpb.KV/DeleteRange");
+    expect(operationForSubject("lease.keepalive")).toBe("etcdserverpb.Lease/LeaseKeepAlive");
   });
 
   it("logs only fields that the request has, and no password", () => {

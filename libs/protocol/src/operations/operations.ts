@@ -224,7 +224,7 @@ export function natsSubjectOf(name: OperationName): NatsSubject | undefined {
 }
 
 /** The reverse of {@link natsSubjectOf}. */
-export function operationAt(subject: string): OperationName | undefined {
+export function operationForSubject(subject: string): OperationName | undefined {
   return operationNames().find((name) => natsSubjectOf(name) === subject);
 }
 

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import * as fc from "fast-check";
-import { EVENT_VALUE_BYTES_MAX, eventMessageOf } from "./event-message";
+import { EVENT_VALUE_BYTES_MAX, toEventMessage } from "./event-message";
 import { wireId } from "../encoding/int64";
 import { mvccpb } from "../encoding/messages";
 import { parseClusterName, PublicSubjects } from "./public-subjects";
@@ -15,14 +15,14 @@ describe("eventMessageOf", () => {
   it("has no message for a key outside the chosen prefixes", () => {
     const prefixes = [Buffer.from("a/"), Buffer.from("b/c/")];
     const keys = ["a", "a/", "a/1", "ab/1", "b/1", "b/c/1", "x/a/1"];
-    const chosen = keys.filter((key) => eventMessageOf(put({ key: Buffer.from(key) }), subjects, prefixes));
+    const chosen = keys.filter((key) => toEventMessage(put({ key: Buffer.from(key) }), subjects, prefixes));
     expect(chosen).toEqual(["a/", "a/1", "b/c/1"]);
   });
 
   it("turns a put into its value, with all numbers in headers", () => {
     const kv = { createRevision: 5, modRevision: 9, version: 3, lease: wireId(0x7abcn) };
     const event = put({ key: utf8("jobs/7"), value: utf8("done"), ...kv });
-    expect(eventMessageOf(event, subjects)).toEqual({
+    expect(toEventMessage(event, subjects)).toEqual({
       subject: "quorate.c1.event.put.jobs.7",
       payload: utf8("done"),
       headers: {
@@ -39,7 +39,7 @@ describe("eventMessageOf", () => {
       type: mvccpb.Event.EventType.DELETE,
       kv: { key: utf8("/a"), modRevision: 2 ** 40 },
     }).finish();
-    expect(eventMessageOf(event, subjects)).toEqual({
+    expect(toEventMessage(event, subjects)).toEqual({
       subject: "quorate.c1.event.delete.%.a",
       payload: new Uint8Array(0),
       headers: { "Quorate-Revision": "1099511627776" },
@@ -48,14 +48,14 @@ describe("eventMessageOf", () => {
 
   it("leaves out a value that is too large for one message, and tells its size", () => {
     const kv = { key: utf8("a"), createRevision: 2, modRevision: 2, version: 1 };
-    const fits = eventMessageOf(put({ ...kv, value: new Uint8Array(EVENT_VALUE_BYTES_MAX) }), subjects);
+    const fits = toEventMessage(put({ ...kv, value: new Uint8Array(EVENT_VALUE_BYTES_MAX) }), subjects);
     expect([fits?.payload.length, fits?.headers["Quorate-Value-Bytes"]]).toEqual([524_288, undefined]);
-    const large = eventMessageOf(put({ ...kv, value: new Uint8Array(EVENT_VALUE_BYTES_MAX + 1) }), subjects);
+    const large = toEventMessage(put({ ...kv, value: new Uint8Array(EVENT_VALUE_BYTES_MAX + 1) }), subjects);
     expect([large?.payload.length, large?.headers["Quorate-Value-Bytes"]]).toEqual([0, "524289"]);
   });
 
   it("returns no message for a key that is too long for a subject", () => {
-    expect(eventMessageOf(put({ key: new Uint8Array(5000).fill(0x61) }), subjects)).toBeUndefined();
+    expect(toEventMessage(put({ key: new Uint8Array(5000).fill(0x61) }), subjects)).toBeUndefined();
   });
 });
 

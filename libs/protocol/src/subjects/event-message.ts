@@ -39,7 +39,7 @@ export interface EventMessage {
  * @returns `undefined` for other keys, and if the key is too long for a subject.
  * @throws {DecodeError}
  */
-export function eventMessageOf(
+export function toEventMessage(
   event: Uint8Array,
   subjects: PublicSubjects,
   prefixes?: readonly Uint8Array[],

@@ -1,4 +1,4 @@
-import { bytesOfBinaryString, utf8 } from "@quorate/base";
+import { binaryStringToBytes, utf8 } from "@quorate/base";
 import { eventPrefixBytes, eventsBelow, isBelowAny, isEventPrefix } from "./event-prefixes";
 import { parseClusterName, PublicSubjects } from "./public-subjects";
 
@@ -23,8 +23,8 @@ describe("prefixes whose changes are published", () => {
     const letters = ["a", "/", ".", "*", ">", "%", " ", "\xff"];
     const longer = (texts: string[]): string[] => texts.flatMap((text) => letters.map((one) => text + one));
     const short = ["", ...letters, ...longer(letters)];
-    const keys = [...short, ...longer(short), ...longer(longer(short))].map(bytesOfBinaryString);
-    for (const prefix of short.map((text) => bytesOfBinaryString(`${text}/`))) {
+    const keys = [...short, ...longer(short), ...longer(longer(short))].map(binaryStringToBytes);
+    for (const prefix of short.map((text) => binaryStringToBytes(`${text}/`))) {
       const start = eventsBelow(subjects, prefix)!.replace("*", "put").slice(0, -1);
       const heard = keys.filter((key) => subjects.event("put", key)!.startsWith(start));
       expect(heard).toEqual(keys.filter((key) => isBelowAny([prefix], key)));

@@ -1,4 +1,4 @@
-import { binaryString, bytesOfBinaryString, equalBytes, utf8 } from "@quorate/base";
+import { binaryString, binaryStringToBytes, equalBytes, utf8 } from "@quorate/base";
 import type { PublicSubjects } from "./public-subjects";
 
 /**
@@ -20,7 +20,7 @@ export function isEventPrefix(text: string): boolean {
  * @param text Matches {@link EVENT_PREFIX}.
  */
 export function eventPrefixBytes(text: string): Uint8Array {
-  return bytesOfBinaryString(
+  return binaryStringToBytes(
     binaryString(utf8(text)).replaceAll(/%(..)/g, (_, hex: string) => String.fromCharCode(parseInt(hex, 16))),
   );
 }
@@ -30,7 +30,7 @@ export function isBelowAny(prefixes: readonly Uint8Array[], key: Uint8Array): bo
 }
 
 /** Returns the subject that matches puts and deletes of `key`. `undefined`: it would be too long. */
-export function eventsOfKey(subjects: PublicSubjects, key: Uint8Array): string | undefined {
+export function keyEventsSubject(subjects: PublicSubjects, key: Uint8Array): string | undefined {
   const start = subjects.anyEvent.slice(0, -1);
   const put = subjects.event("put", key);
   return put && `${start}*${put.slice(`${start}put`.length)}`;
@@ -38,6 +38,6 @@ export function eventsOfKey(subjects: PublicSubjects, key: Uint8Array): string |
 
 /** Returns the subject that matches the changes of all keys that begin with `prefix`, which ends with a slash, and of no other. */
 export function eventsBelow(subjects: PublicSubjects, prefix: Uint8Array): string | undefined {
-  const parentSubject = eventsOfKey(subjects, prefix.subarray(0, -1));
+  const parentSubject = keyEventsSubject(subjects, prefix.subarray(0, -1));
   return parentSubject && `${parentSubject}.>`;
 }

@@ -1,4 +1,4 @@
-import { inboxOf, SERVICE_HEADER, serviceHeaders, serviceOf, flowOfSender } from "./senders";
+import { callerFromReplySubject, SERVICE_HEADER, serviceHeaders, parseServiceHeader, flowOfSender } from "./senders";
 
 describe("inboxOf", () => {
   it.each([
@@ -7,7 +7,7 @@ describe("inboxOf", () => {
     ["quorate.c.inbox.U1.gHRvy6xBWlXBbKXkRAXqIJ.r.0", "quorate.c.inbox.U1"],
     ["mine", "mine"],
   ])("names the caller of %s without the name that opens its inbox", (reply, name) => {
-    expect(inboxOf(reply)).toBe(name);
+    expect(callerFromReplySubject(reply)).toBe(name);
   });
 });
 
@@ -24,12 +24,12 @@ describe("the name of a service", () => {
   ])("is sent in ASCII and shown safely: %j", (name, shown) => {
     const header = serviceHeaders(name)?.[SERVICE_HEADER];
     expect(header).toMatch(/^[!-~]+$/);
-    expect(serviceOf(header)).toBe(shown);
+    expect(parseServiceHeader(header)).toBe(shown);
   });
 
   it("is made safe where it arrives, since any client can send one", () => {
     const headers = ["Zürich", "%1B%0A<i>", "50%", "y".repeat(9000), "%20", ""];
-    expect(headers.map(serviceOf)).toEqual(["Zürich", "___i_", "50_", "y".repeat(64), undefined, undefined]);
+    expect(headers.map(parseServiceHeader)).toEqual(["Zürich", "___i_", "50_", "y".repeat(64), undefined, undefined]);
   });
 
   it("counts as a connection in shares, and not at all beside a user", () => {

@@ -24,7 +24,7 @@ export function serviceHeaders(name: string | undefined): Readonly<Record<string
 let lastParsed: { readonly header: string; readonly name: string | undefined } | undefined;
 
 /** Returns the name in a value of {@link SERVICE_HEADER}. */
-export function serviceOf(header: string | undefined): string | undefined {
+export function parseServiceHeader(header: string | undefined): string | undefined {
   if (header === undefined) return undefined;
   if (header !== lastParsed?.header) {
     const name = safeName(percentDecoded(header));
@@ -82,7 +82,7 @@ export function hostOf(address: string): string {
 const NAME_CHARACTERS = 8;
 
 /** Identifies a NATS caller by the part that all reply subjects of its connection share: the broker's user, or else the end of the inbox's name. Anyone who knows that whole name can read the responses, so logs and reports must not show it. */
-export function inboxOf(reply: string): string {
+export function callerFromReplySubject(reply: string): string {
   const [root = "", second = "", group, user, name = ""] = reply.split(".", 5);
   if (root !== "quorate" || group !== "inbox" || name === "")
     return second === "" ? root : `${root}.${second.slice(-NAME_CHARACTERS)}`;

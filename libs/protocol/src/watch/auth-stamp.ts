@@ -1,4 +1,4 @@
-import { counterOf, type WireInt64 } from "../encoding/int64";
+import { toSafeCounter, type WireInt64 } from "../encoding/int64";
 
 /** The newest version of the users and roles under which any event of a message was written. */
 export interface AuthStamp {
@@ -6,6 +6,6 @@ export interface AuthStamp {
   readonly authVersion: number;
 }
 
-export function authStampOf(message: { readonly authVersion: WireInt64 }): AuthStamp {
-  return { authVersion: counterOf(message.authVersion, "auth_version") };
+export function decodeAuthStamp(message: { readonly authVersion: WireInt64 }): AuthStamp {
+  return { authVersion: toSafeCounter(message.authVersion, "auth_version") };
 }

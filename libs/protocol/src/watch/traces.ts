@@ -26,10 +26,10 @@ export function tracesOfEntry(payload: Uint8Array): readonly CommandTrace[] | un
     (bytes) => decodeMessage("EntryTraces", quorate.internal.v1.EntryTraces, bytes),
     payload,
   );
-  return entry && commandTracesOf(entry.traces);
+  return entry && commandTracesFromWire(entry.traces);
 }
 
-export function commandTracesOf(
+export function commandTracesFromWire(
   traces: readonly quorate.internal.v1.CommandTrace.$Properties[],
 ): CommandTrace[] {
   return traces.map(({ position, traceparent }) => ({
@@ -48,7 +48,7 @@ export function encodeRevisionTraces(traces: RevisionTraces | undefined): readon
 
 const NO_TRACES: readonly Uint8Array[] = [];
 
-export function revisionTracesOf(
+export function revisionTracesFromWire(
   traces: readonly quorate.api.v1.RevisionTrace.$Properties[],
 ): RevisionTraces {
   return new Map(

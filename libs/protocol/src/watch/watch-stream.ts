@@ -9,8 +9,8 @@ import type {
   WatchItem,
 } from "@quorate/watch";
 import { DecodeError } from "../encoding/errors";
-import { authStampOf, type AuthStamp } from "./auth-stamp";
-import { counterOf, saturatingNumber, unsignedId, wireId, revisionOf } from "../encoding/int64";
+import { decodeAuthStamp, type AuthStamp } from "./auth-stamp";
+import { toSafeCounter, saturatingNumber, unsignedId, wireId, revisionOf } from "../encoding/int64";
 import {
   FIXED_ID_SIZE,
   fieldSize,
@@ -20,7 +20,7 @@ import {
   repeatedSize,
 } from "../encoding/part-writer";
 import { decodeMessage, quorate } from "../encoding/messages";
-import { encodeRevisionTraces, revisionTracesOf, type RevisionTraces } from "./traces";
+import { encodeRevisionTraces, revisionTracesFromWire, type RevisionTraces } from "./traces";
 
 const wire = quorate.api.v1;
 
@@ -120,8 +120,8 @@ export function decodeWatchControl(bytes: Uint8Array): WatchControl {
   const message = decodeMessage("WatchControl", wire.WatchControl, bytes);
   return {
     stream: unsignedId(message.stream) as StreamId,
-    ack: counterOf(message.ack, "ack"),
-    firstCommand: counterOf(message.firstCommand, "first_command"),
+    ack: toSafeCounter(message.ack, "ack"),
+    firstCommand: toSafeCounter(message.firstCommand, "first_command"),
     commands: message.commands.map(commandFromWire),
     close: message.close,
   };
@@ -205,20 +205,20 @@ export function decodeWatchDelivery(bytes: Uint8Array): WatchDeliveryMessage {
     origin: {
       clusterId: unsignedId(message.clusterId),
       memberId: unsignedId(message.memberId),
-      term: counterOf(message.term, "term"),
-      ...authStampOf(message),
+      term: toSafeCounter(message.term, "term"),
+      ...decodeAuthStamp(message),
       ...(message.lineageMark !== 0 && { lineageMark: message.lineageMark }),
       ...(message.cutOff && { isCutOff: true }),
     },
     delivery: {
       stream,
-      sequence: counterOf(message.sequence, "sequence"),
-      commands: counterOf(message.commands, "commands"),
+      sequence: toSafeCounter(message.sequence, "sequence"),
+      commands: toSafeCounter(message.commands, "commands"),
       items: message.items.map(itemFromWire),
       revision: revisionOf(message.revision),
       behind: message.behind as WatcherNumber[],
     },
-    ...(message.traces.length > 0 && { traces: revisionTracesOf(message.traces) }),
+    ...(message.traces.length > 0 && { traces: revisionTracesFromWire(message.traces) }),
   };
 }
 

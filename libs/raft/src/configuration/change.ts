@@ -1,4 +1,4 @@
-import { objectsOf, type ByRole } from "@quorate/quorum";
+import { pickWitnessKeys, type ByRole } from "@quorate/quorum";
 import type { Configuration, MemberId } from "../types";
 
 /**
@@ -69,7 +69,7 @@ export function changeConfiguration(
 }
 
 function withWitnessKeys(members: Configuration, incomingObject?: string, outgoingObject?: string): ChangeResult {
-  return { ok: true, configuration: { ...members, ...objectsOf({ incomingObject, outgoingObject }) } };
+  return { ok: true, configuration: { ...members, ...pickWitnessKeys({ incomingObject, outgoingObject }) } };
 }
 
 function changeMembers(configuration: Configuration, change: ConfigurationChange): ChangeResult {

@@ -1,6 +1,6 @@
 import { around } from "@quorate/testing";
 import { RAFT_DEFAULTS } from "../options";
-import { logOf, sizedEntries } from "../../testing/log-fixtures";
+import { createLog, sizedEntries } from "../../testing/log-fixtures";
 import type { Entry, LogIndex } from "../types";
 import { EntryCache } from "./entry-cache";
 import { entrySize } from "./entry-size";
@@ -9,7 +9,7 @@ const at = (index: number): LogIndex => index as LogIndex;
 
 /** Three entries with a total size of `bytes`; the second one is small. */
 function entriesOf(bytes: number): Entry[] {
-  const [first, second, third] = logOf([1, 1, 1]) as [Entry, Entry, Entry];
+  const [first, second, third] = createLog([1, 1, 1]) as [Entry, Entry, Entry];
   const overhead = entrySize(first) - first.data.length;
   const rest = bytes - entrySize(second) - 2 * overhead;
   const half = Math.floor(rest / 2);

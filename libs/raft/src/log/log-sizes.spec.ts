@@ -1,5 +1,5 @@
 import { sizedEntries } from "../../testing/log-fixtures";
-import { at } from "../../testing/lone-member";
+import { logIndex } from "../../testing/lone-member";
 import { LogSizes } from "./log-sizes";
 
 const HALF_GROUP = 32 * 1024;
@@ -29,7 +29,7 @@ describe("LogSizes", () => {
     [7, 6],
   ])("drops the groups that a truncation from %i removes whole", (index, left) => {
     const cut = sizes();
-    cut.truncateFrom(at(index));
+    cut.truncateFrom(logIndex(index));
     expect(counted(cut)).toBe(left);
   });
 
@@ -41,7 +41,7 @@ describe("LogSizes", () => {
     [Infinity, 0],
   ])("drops the groups that a compaction to %p removes whole", (index, left) => {
     const compacted = sizes();
-    compacted.compactTo(at(index));
+    compacted.compactTo(logIndex(index));
     expect(counted(compacted)).toBe(left);
   });
 });

@@ -5,7 +5,7 @@ import type { Persistence } from "../persistence";
 import type { RaftStart } from "../start";
 import type { Entry, EntryId, LogIndex, SnapshotHead, Term } from "../types";
 import { EntryCache } from "./entry-cache";
-import { isAtLeast } from "./entry-order";
+import { isAtLeastAsUpToDate } from "./entry-order";
 import { entrySize } from "./entry-size";
 import { FetchedRanges } from "./fetched-ranges";
 import { LogSizes } from "./log-sizes";
@@ -147,7 +147,7 @@ export class RaftLog {
 
   /** True if a log that ends with `last` is at least as up-to-date as this one (thesis §3.6.1). */
   isUpToDate(last: EntryId): boolean {
-    return isAtLeast(last, this.lastId);
+    return isAtLeastAsUpToDate(last, this.lastId);
   }
 
   /** Returns the last entry at or before `index` whose term is at most `term`. */

@@ -1,7 +1,7 @@
-import { append, idAt, logOf } from "../../testing/log-fixtures";
-import { at, LoneMember, term } from "../../testing/lone-member";
+import { append, idAt, createLog } from "../../testing/log-fixtures";
+import { logIndex, LoneMember, term } from "../../testing/lone-member";
 
-const whole = logOf([1, 1, 2]);
+const whole = createLog([1, 1, 2]);
 /** The log has terms [1,1]. It once had entry 3 of term 2, and the member may have acknowledged it. */
 const corrupt = (): LoneMember => new LoneMember({ terms: [1, 1], term: 2, repairUntil: idAt(whole, 3) });
 
@@ -14,7 +14,7 @@ describe("a member whose log has lost its end", () => {
   ])("votes for a candidate whose log %s %j: %s", (_, terms, granted) => {
     const one = corrupt();
     one.tick(10);
-    const last = idAt(logOf(terms), terms.length);
+    const last = idAt(createLog(terms), terms.length);
     one.receive(2, { kind: "pre-vote", term: term(4), last, committed: undefined });
     expect(one.sent("pre-vote-response")).toMatchObject([{ message: { granted } }]);
     one.receive(2, { kind: "vote", term: term(4), last, transfer: false });
@@ -24,14 +24,14 @@ describe("a member whose log has lost its end", () => {
   it("does not campaign, even if its leader asks it to", () => {
     const one = corrupt();
     expect(one.tickUntilCampaign()).toBe(Infinity);
-    one.receive(2, { kind: "heartbeat", term: term(2), round: 1, commit: at(0) });
+    one.receive(2, { kind: "heartbeat", term: term(2), round: 1, commit: logIndex(0) });
     one.receive(2, { kind: "timeout-now", term: term(2) });
     expect(one.status.role).toBe("follower");
   });
 
   it("answers no reads", () => {
     const one = corrupt();
-    one.receive(2, { kind: "heartbeat", term: term(2), round: 1, commit: at(0) });
+    one.receive(2, { kind: "heartbeat", term: term(2), round: 1, commit: logIndex(0) });
     const id = one.read();
     expect(one.did("read-failed")).toMatchObject([{ ids: [id], reason: "no-leader" }]);
   });
@@ -49,7 +49,7 @@ describe("a member whose log has lost its end", () => {
 
   // The lost writes had replaced entry 4 of term 1 by one of term 2. Without them, the entry of term 1 is back.
   describe("also replaces the old entries that came back", () => {
-    const leaders = logOf([1, 1, 1, 2, 2, 2]);
+    const leaders = createLog([1, 1, 1, 2, 2, 2]);
     const setBack = (applied: number, terms: readonly number[]): LoneMember =>
       new LoneMember({ terms, term: 2, commit: 1, applied, repairUntil: idAt(leaders, 6) });
 
@@ -77,7 +77,7 @@ describe("a member whose log has lost its end", () => {
           applied: 1,
           repairUntil,
         });
-        const heartbeat = { kind: "heartbeat", term: term(2), round: 1, commit: at(6) } as const;
+        const heartbeat = { kind: "heartbeat", term: term(2), round: 1, commit: logIndex(6) } as const;
         one.receive(2, heartbeat);
         expect(one.status.commit).toBe(1);
         one.receive(2, append(leaders, 3, 6, { term: 2, commit: 1 }));

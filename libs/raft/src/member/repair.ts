@@ -21,7 +21,7 @@
  * the other voters prove that the entry was never committed (see `last-resort.ts`).
  */
 import { invariant } from "@quorate/base";
-import { isAtLeast } from "../log/entry-order";
+import { isAtLeastAsUpToDate } from "../log/entry-order";
 import type { EntryId, LogIndex } from "../types";
 
 /** Remembers the newest entry that the log has lost, until the log has reached it again. */
@@ -50,14 +50,14 @@ export class Repair {
    * @returns False if that was known already.
    */
   recordLoss(lost: EntryId): boolean {
-    if (this.#until !== undefined && isAtLeast(this.#until, lost)) return false;
+    if (this.#until !== undefined && isAtLeastAsUpToDate(this.#until, lost)) return false;
     this.#until = lost;
     return true;
   }
 
   /** True if the lost entries allow a vote for a candidate whose log ends with `last`. */
   permits(last: EntryId): boolean {
-    return this.#until === undefined || isAtLeast(last, this.#until);
+    return this.#until === undefined || isAtLeastAsUpToDate(last, this.#until);
   }
 
   /** True if a log that ends with `last` lacks some of the lost entries, but reaches the applied index. They may be uncommitted. */

@@ -1,9 +1,9 @@
 import { maxOf } from "@quorate/base";
-import { idOf, TimedCluster } from "../../testing/timed-cluster";
+import { toMemberId, TimedCluster } from "../../testing/timed-cluster";
 
 // An election timeout has ten ticks, and is a second by default.
 const SEEDS = Array.from({ length: 30 }, (_, at) => at + 1);
-const RENEWAL = { kind: "switch", voters: [idOf(1), idOf(2)] } as const;
+const RENEWAL = { kind: "switch", voters: [toMemberId(1), toMemberId(2)] } as const;
 
 const pauseAt = (cluster: TimedCluster, ...members: number[]) =>
   cluster.ticksUntil(() => members.some((member) => cluster.writes(member)));
@@ -54,7 +54,7 @@ describe("while all voters live", () => {
   it("a new voter gets time for its first response", () => {
     const cluster = new TimedCluster(2);
     cluster.stalled.add(3);
-    cluster.change(1, { kind: "replace", member: idOf(2), by: idOf(3) });
+    cluster.change(1, { kind: "replace", member: toMemberId(2), by: toMemberId(3) });
     cluster.advance(8);
     expect(cluster.store.claims.size).toBe(0);
   });
@@ -68,7 +68,7 @@ describe("while all voters live", () => {
 
   it("the successor of a removed leader reports the end of that change", () => {
     const cluster = new TimedCluster(2);
-    cluster.change(1, { kind: "remove", member: idOf(1) });
+    cluster.change(1, { kind: "remove", member: toMemberId(1) });
     expect(cluster.status(2).witness).toEqual({
       object: undefined,
       isChangeFinished: true,
@@ -195,7 +195,7 @@ describe.each([
     const cluster = start(0);
     for (const member of far) {
       expect(cluster.store.claims.size).toBe(0);
-      cluster.step(1, { kind: "member-stops", member: idOf(member) });
+      cluster.step(1, { kind: "member-stops", member: toMemberId(member) });
       cluster.member(member).crash();
     }
     expect(pauseAt(cluster, 1)).toBe(0);
@@ -229,8 +229,8 @@ describe("a member leaves the object to the other one", () => {
 
   it.each([1, 2])("if it is member %i, and is about to stop", (stopping) => {
     const cluster = new TimedCluster(2);
-    cluster.step(stopping, { kind: "member-stops", member: idOf(stopping) });
-    cluster.step(stopping, { kind: "member-stops", member: idOf(3 - stopping) });
+    cluster.step(stopping, { kind: "member-stops", member: toMemberId(stopping) });
+    cluster.step(stopping, { kind: "member-stops", member: toMemberId(3 - stopping) });
     cluster.member(3 - stopping).crash();
     cluster.advance(90);
     expect(cluster.store.claims.size).toBe(0);
@@ -248,7 +248,7 @@ describe("a member leaves the object to the other one", () => {
     cluster.advance(30);
     cluster.member(2).start();
     cluster.advance(200);
-    expect(new Set(cluster.requests.flatMap(({ claim = [] }) => claim))).toEqual(new Set([idOf(1)]));
+    expect(new Set(cluster.requests.flatMap(({ claim = [] }) => claim))).toEqual(new Set([toMemberId(1)]));
   });
 });
 
@@ -311,7 +311,7 @@ describe("a member that serves alone", () => {
     cluster.member(1).start();
     cluster.step(1, {
       kind: "receive",
-      from: idOf(2),
+      from: toMemberId(2),
       incarnation: 1,
       message: { kind: "pre-vote", term, last, committed: last },
     });
@@ -320,8 +320,8 @@ describe("a member that serves alone", () => {
 
   it("replaces the other one", () => {
     const cluster = alone();
-    cluster.change(1, { kind: "add-learner", member: idOf(3) });
-    cluster.change(1, { kind: "replace", member: idOf(2), by: idOf(3) });
+    cluster.change(1, { kind: "add-learner", member: toMemberId(3) });
+    cluster.change(1, { kind: "replace", member: toMemberId(2), by: toMemberId(3) });
     cluster.member(1).crash();
     expect(pauseAt(cluster, 3)).toBe(30);
   });
@@ -330,12 +330,12 @@ describe("a member that serves alone", () => {
     const cluster = alone();
     cluster.store.claims.clear();
     cluster.advance(100);
-    expect(cluster.store.claims.get("o1")).toEqual([idOf(1)]);
+    expect(cluster.store.claims.get("o1")).toEqual([toMemberId(1)]);
   });
 
   it("ends if the other one was faster", () => {
     const cluster = alone();
-    cluster.store.claims.set("o1", [idOf(2)]);
+    cluster.store.claims.set("o1", [toMemberId(2)]);
     expect(() => cluster.advance(100)).toThrow("the witness confirms only one half");
   });
 });
@@ -345,7 +345,7 @@ describe("a claim", () => {
     "of %j out of four voters counts as a missing object",
     (half: number[]) => {
       const cluster = new TimedCluster(4);
-      cluster.store.claims.set("o1", half.map(idOf));
+      cluster.store.claims.set("o1", half.map(toMemberId));
       cluster.advance(100);
       cluster.isCut = () => true;
       expect([cluster.writes(1), cluster.status(1).witness?.object]).toEqual([false, "missing"]);

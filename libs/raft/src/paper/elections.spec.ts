@@ -1,10 +1,10 @@
-import { at, LoneMember, member, term } from "../../testing/lone-member";
-import { append, idAt, logOf } from "../../testing/log-fixtures";
+import { logIndex, LoneMember, member, term } from "../../testing/lone-member";
+import { append, idAt, createLog } from "../../testing/log-fixtures";
 
 /** Raft paper, sections 5.1 and 5.2, and the rules of figure 2 on terms, votes and roles. */
 
 const heartbeat = (now: number, commit = 0) =>
-  ({ kind: "heartbeat", term: term(now), round: 1, commit: at(commit) }) as const;
+  ({ kind: "heartbeat", term: term(now), round: 1, commit: logIndex(commit) }) as const;
 const vote = (now: number, log = idAt([], 0)) =>
   ({ kind: "vote", term: term(now), last: log, transfer: false }) as const;
 
@@ -23,9 +23,9 @@ describe("Terms (§5.1; figure 2, all servers)", () => {
 
   it("a request with an older term is refused, and the response carries the newer term", () => {
     const one = new LoneMember({ terms: [1, 3] });
-    one.receive(2, append(logOf([1, 2]), 1, 2, { term: 2, commit: 0 }));
+    one.receive(2, append(createLog([1, 2]), 1, 2, { term: 2, commit: 0 }));
     expect(one.sent("heartbeat-response")).toMatchObject([{ to: 2, message: { term: 3, round: 0 } }]);
-    expect(one.status.last).toEqual(idAt(logOf([1, 3]), 2));
+    expect(one.status.last).toEqual(idAt(createLog([1, 3]), 2));
   });
 
   it("a vote request with an older term gets no vote", () => {
@@ -76,7 +76,7 @@ describe("Starting elections (§5.2; figure 2, followers and candidates)", () =>
     const one = new LoneMember({ terms: [1, 2], voters: 5 });
     one.stand(2, 3);
     expect(one.status).toMatchObject({ role: "candidate", term: 3, vote: member(1) });
-    const last = idAt(logOf([1, 2]), 2);
+    const last = idAt(createLog([1, 2]), 2);
     expect(one.sent("vote")).toEqual(
       [2, 3, 4, 5].map((to) => ({ to, message: { kind: "vote", term: 3, last, transfer: false } })),
     );
@@ -151,7 +151,7 @@ describe("Ending elections (§5.2; figure 2, candidates)", () => {
   it("a candidate ignores a leader of an older term", () => {
     const one = new LoneMember({ terms: [1, 2] });
     one.stand(2);
-    one.receive(3, append(logOf([1]), 0, 1, { term: 2, commit: 0 }));
+    one.receive(3, append(createLog([1]), 0, 1, { term: 2, commit: 0 }));
     expect(one.status).toMatchObject({ role: "candidate", term: 3 });
   });
 
@@ -221,7 +221,7 @@ describe("Granting votes (§5.2, §5.4.1; figure 2, RequestVote 1 and 2)", () =>
   ])("a member with log terms %j votes for a candidate with %j: %s", (own, theirs, granted) => {
     const one = new LoneMember({ terms: own, term: 2 });
     one.tick(10);
-    one.receive(2, vote(3, idAt(logOf(theirs), theirs.length)));
+    one.receive(2, vote(3, idAt(createLog(theirs), theirs.length)));
     expect(one.sent("vote-response")).toMatchObject([{ message: { term: 3, granted } }]);
   });
 });

@@ -1,7 +1,7 @@
 import { crcChainHash } from "../chain-hash";
 import { configurationData } from "../../testing/configuration-data";
-import { at, LoneMember, member, term } from "../../testing/lone-member";
-import { append, idAt, logOf } from "../../testing/log-fixtures";
+import { logIndex, LoneMember, member, term } from "../../testing/lone-member";
+import { append, idAt, createLog } from "../../testing/log-fixtures";
 
 /**
  * Raft paper, section 6 (and thesis §4), with one departure that the README explains: a configuration takes effect
@@ -153,7 +153,7 @@ describe("Leaders that are not in the new configuration (§6, second issue)", ()
     one.propose("nobody else has it");
     one.acknowledge(2, 2);
     one.clear();
-    const [last, committed] = [idAt(logOf([1, 1]), 2), { term: term(1), index: at(1) }];
+    const [last, committed] = [idAt(createLog([1, 1]), 2), { term: term(1), index: logIndex(1) }];
     one.receive(2, { kind: "pre-vote", term: term(2), last, committed });
     expect(one.sent("pre-vote-response")).toMatchObject([
       { message: { granted: false, committed: { term: 1, index: 2 } } },
@@ -164,34 +164,34 @@ describe("Leaders that are not in the new configuration (§6, second issue)", ()
 describe("Removed members (§6, third issue)", () => {
   it("a member that hears its leader ignores candidates and their terms", () => {
     const one = new LoneMember({ terms: [1], term: 1 });
-    one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: at(1) });
+    one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: logIndex(1) });
     one.tick(9);
     one.clear();
-    one.receive(3, { kind: "vote", term: term(9), last: { term: term(8), index: at(9) }, transfer: false });
+    one.receive(3, { kind: "vote", term: term(9), last: { term: term(8), index: logIndex(9) }, transfer: false });
     expect(one.did("send")).toEqual([]);
     expect(one.status).toMatchObject({ term: 1, leader: member(2) });
   });
 
   it("a leader ignores candidates and their terms", () => {
     const one = leader();
-    one.receive(3, { kind: "vote", term: term(9), last: { term: term(8), index: at(9) }, transfer: false });
+    one.receive(3, { kind: "vote", term: term(9), last: { term: term(8), index: logIndex(9) }, transfer: false });
     expect(one.status).toMatchObject({ role: "leader", term: 1 });
   });
 
   it("a restarted member ignores candidates for one timeout, because it may have heard a leader before", () => {
     const one = new LoneMember({ terms: [1] });
     one.tick(9);
-    one.receive(3, { kind: "vote", term: term(2), last: idAt(logOf([1]), 1), transfer: false });
+    one.receive(3, { kind: "vote", term: term(2), last: idAt(createLog([1]), 1), transfer: false });
     expect(one.status.term).toBe(1);
     one.tick();
-    one.receive(3, { kind: "vote", term: term(2), last: idAt(logOf([1]), 1), transfer: false });
+    one.receive(3, { kind: "vote", term: term(2), last: idAt(createLog([1]), 1), transfer: false });
     expect(one.status).toMatchObject({ term: 2, vote: member(3) });
   });
 
   it("a candidate that its leader asked to campaign does get votes", () => {
     const one = new LoneMember({ terms: [1], term: 1 });
-    one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: at(1) });
-    one.receive(3, { kind: "vote", term: term(2), last: idAt(logOf([1]), 1), transfer: true });
+    one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: logIndex(1) });
+    one.receive(3, { kind: "vote", term: term(2), last: idAt(createLog([1]), 1), transfer: true });
     expect(one.sent("vote-response")).toMatchObject([{ to: 3, message: { granted: true } }]);
   });
 });
@@ -200,7 +200,7 @@ describe("Members that do not know of a change yet (a configuration takes effect
   const remove = { kind: "remove", member: member(3) } as const;
   const bare = {
     term: term(1),
-    index: at(1),
+    index: logIndex(1),
     type: "configuration",
     data: configurationData(remove),
   } as const;
@@ -232,14 +232,14 @@ describe("Members that do not know of a change yet (a configuration takes effect
   });
 
   it("a member learns of the change from a vote request, even from one that it refuses", () => {
-    const longer = new LoneMember({ log: [...log, ...logOf([1, 1]).slice(1)] });
+    const longer = new LoneMember({ log: [...log, ...createLog([1, 1]).slice(1)] });
     longer.receive(2, { kind: "pre-vote", term: term(2), last: committed, committed });
     expect(longer.sent("pre-vote-response")).toMatchObject([{ message: { granted: false } }]);
     expect(longer.status).toMatchObject({ commit: 1, configuration: { incoming: [1n, 2n] } });
   });
 
   it("a hint about an entry that the member does not hold is ignored", () => {
-    for (const other of [idAt(log, 2), { term: term(2), index: at(1) }]) {
+    for (const other of [idAt(log, 2), { term: term(2), index: logIndex(1) }]) {
       const one = new LoneMember({ log, term: 3 });
       one.receive(2, { kind: "pre-vote", term: term(4), last: other, committed: other });
       expect(one.status.commit).toBe(0);

@@ -1,5 +1,5 @@
-import { at, LoneMember, member, term } from "../../testing/lone-member";
-import { append, logOf } from "../../testing/log-fixtures";
+import { logIndex, LoneMember, member, term } from "../../testing/lone-member";
+import { append, createLog } from "../../testing/log-fixtures";
 
 /** Raft paper, section 5.3, and the rules of figure 2 on logs, for leaders and followers. */
 
@@ -85,7 +85,7 @@ describe("Replicating at the leader (§5.3; figure 2, leaders)", () => {
     const one = leader({ terms: [1, 1, 2, 2] });
     expect(one.sent("append").find(({ to }) => to === 2)?.message.previous).toEqual({ term: 2, index: 4 });
     one.clear();
-    const outcome = { kind: "rejected", previous: at(4), hint: { term: term(1), index: at(2) } } as const;
+    const outcome = { kind: "rejected", previous: logIndex(4), hint: { term: term(1), index: logIndex(2) } } as const;
     one.receive(2, { kind: "append-response", term: term(3), round: 0, outcome });
     expect(one.sent("append")).toMatchObject([
       {
@@ -115,7 +115,7 @@ describe("Replicating at the leader (§5.3; figure 2, leaders)", () => {
     one.propose("x");
     one.acknowledge(2, 2);
     one.acknowledge(2, 1);
-    const outcome = { kind: "rejected", previous: at(1), hint: { term: term(0), index: at(0) } } as const;
+    const outcome = { kind: "rejected", previous: logIndex(1), hint: { term: term(0), index: logIndex(0) } } as const;
     one.receive(2, { kind: "append-response", term: term(1), round: 0, outcome });
     expect(one.status.peers.find(({ member: id }) => id === member(2))).toMatchObject({
       match: 2,
@@ -136,7 +136,7 @@ describe("Appending at a follower (§5.3; figure 2, AppendEntries 2 to 5)", () =
     ["f: many of other terms", [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
   ])("figure 7, follower %s ends with the leader's log", (_, own) => {
     const one = new LoneMember({ terms: own, term: 7 });
-    const log = logOf([...led, 8]);
+    const log = createLog([...led, 8]);
     let previous = log.length - 1;
     for (let tries = 0; tries < 6; tries += 1) {
       one.clear();
@@ -161,7 +161,7 @@ describe("Appending at a follower (§5.3; figure 2, AppendEntries 2 to 5)", () =
     "a log with terms %j accepts an append after entry %i of a log with terms [1,2]: %s",
     (own, previous, accepted) => {
       const one = new LoneMember({ terms: own, term: 2 });
-      one.receive(2, append(logOf([1, 2]), previous, previous, { term: 2, commit: 0 }));
+      one.receive(2, append(createLog([1, 2]), previous, previous, { term: 2, commit: 0 }));
       expect(one.sent("append-response")).toMatchObject([
         { message: { outcome: { kind: accepted ? "accepted" : "rejected" } } },
       ]);
@@ -170,7 +170,7 @@ describe("Appending at a follower (§5.3; figure 2, AppendEntries 2 to 5)", () =
 
   it("a conflicting entry and all after it are removed, those before it stay", () => {
     const one = new LoneMember({ terms: [1, 1, 1, 1] });
-    one.receive(2, append(logOf([1, 1, 2]), 1, 3, { term: 2, commit: 0 }));
+    one.receive(2, append(createLog([1, 1, 2]), 1, 3, { term: 2, commit: 0 }));
     expect(one.did("persist").find(({ entries }) => entries.length > 0)).toMatchObject({
       truncateFrom: 3,
       entries: [{ term: 2, index: 3 }],
@@ -180,7 +180,7 @@ describe("Appending at a follower (§5.3; figure 2, AppendEntries 2 to 5)", () =
 
   it("entries that the follower already has are not written again, and later entries are kept", () => {
     const one = new LoneMember({ terms: [1, 1, 1] });
-    one.receive(2, append(logOf([1, 1]), 0, 2, { term: 1, commit: 0 }));
+    one.receive(2, append(createLog([1, 1]), 0, 2, { term: 1, commit: 0 }));
     expect(one.did("persist")).toEqual([]);
     expect(one.status.last.index).toBe(3);
   });
@@ -188,8 +188,8 @@ describe("Appending at a follower (§5.3; figure 2, AppendEntries 2 to 5)", () =
   it("an acknowledgement covers only entries on disk", () => {
     const one = new LoneMember({ term: 1 });
     one.defersWrites = true;
-    one.receive(2, append(logOf([1, 1]), 0, 1, { term: 1, commit: 0 }));
-    one.receive(2, append(logOf([1, 1]), 1, 2, { term: 1, commit: 0 }));
+    one.receive(2, append(createLog([1, 1]), 0, 1, { term: 1, commit: 0 }));
+    one.receive(2, append(createLog([1, 1]), 1, 2, { term: 1, commit: 0 }));
     expect(one.sent("append-response")).toEqual([]);
     one.persist();
     expect(one.sent("append-response")).toMatchObject([{ message: { outcome: { match: 1 } } }]);
@@ -202,13 +202,13 @@ describe("Appending at a follower (§5.3; figure 2, AppendEntries 2 to 5)", () =
     [5, 3],
   ])("a commit index of %i in a message that ends with entry 3 is taken as %i", (reported, taken) => {
     const one = new LoneMember({ terms: [1, 1, 1, 1] });
-    one.receive(2, append(logOf([1, 1, 1]), 1, 3, { term: 1, commit: reported }));
+    one.receive(2, append(createLog([1, 1, 1]), 1, 3, { term: 1, commit: reported }));
     expect(one.status.commit).toBe(taken);
   });
 
   it("the commit index never falls", () => {
     const one = new LoneMember({ terms: [1, 1, 1], commit: 3 });
-    one.receive(2, append(logOf([1, 1, 1]), 1, 2, { term: 1, commit: 1 }));
+    one.receive(2, append(createLog([1, 1, 1]), 1, 2, { term: 1, commit: 1 }));
     expect(one.status.commit).toBe(3);
   });
 });
@@ -217,10 +217,10 @@ describe("Applying (§5.3; figure 2, all servers)", () => {
   it("committed entries are applied once, in order, and only when they are on the member's own disk", () => {
     const one = new LoneMember({ term: 1 });
     one.defersWrites = true;
-    one.receive(2, append(logOf([1, 1]), 0, 2, { term: 1, commit: 2 }));
+    one.receive(2, append(createLog([1, 1]), 0, 2, { term: 1, commit: 2 }));
     expect(one.did("apply")).toEqual([]);
     one.persist();
-    one.receive(2, append(logOf([1, 1]), 0, 2, { term: 1, commit: 2 }));
+    one.receive(2, append(createLog([1, 1]), 0, 2, { term: 1, commit: 2 }));
     expect(one.did("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([1, 2]);
   });
 

@@ -1,6 +1,6 @@
 import type { Message } from "../message";
-import { at, LoneMember, member, term } from "../../testing/lone-member";
-import { append, idAt, logOf } from "../../testing/log-fixtures";
+import { logIndex, LoneMember, member, term } from "../../testing/lone-member";
+import { append, idAt, createLog } from "../../testing/log-fixtures";
 
 /**
  * Raft paper, sections 5.4 to 5.6. random-cluster.spec.ts checks the rules that need a whole cluster, one test for
@@ -21,14 +21,14 @@ describe("Committing entries of former terms (§5.4.2, figure 8)", () => {
 
   it("figure 8 (d): such an entry can still be overwritten by a leader of a later term", () => {
     const one = new LoneMember({ terms: [1, 2], term: 4, commit: 1 });
-    one.receive(5, append(logOf([1, 3]), 1, 2, { term: 5, commit: 1 }));
+    one.receive(5, append(createLog([1, 3]), 1, 2, { term: 5, commit: 1 }));
     expect(one.status.last).toEqual({ term: 3, index: 2 });
   });
 
   it("figure 8 (e): once an entry of the leader's own term is on a majority, the member with the conflicting log isn't elected", () => {
     const one = new LoneMember({ terms: [1, 2, 4], term: 4 });
     one.tick(10);
-    one.receive(5, { kind: "vote", term: term(5), last: idAt(logOf([1, 3]), 2), transfer: false });
+    one.receive(5, { kind: "vote", term: term(5), last: idAt(createLog([1, 3]), 2), transfer: false });
     expect(one.sent("vote-response")).toMatchObject([{ message: { granted: false } }]);
   });
 
@@ -46,8 +46,8 @@ describe("Outdated terms (§5.1)", () => {
         ([from, message]) => ({ kind: "receive", from: member(from), incarnation: 1, message }) as const,
       ),
     );
-  const first = append(logOf([1]), 0, 1, { term: 1, commit: 0 });
-  const other = append(logOf([2]), 0, 1, { term: 2, commit: 0 });
+  const first = append(createLog([1]), 0, 1, { term: 1, commit: 0 });
+  const other = append(createLog([2]), 0, 1, { term: 2, commit: 0 });
 
   it("an entry that was replaced before it was written is never acknowledged, even when that write completes", () => {
     const one = new LoneMember({ term: 1 });
@@ -69,7 +69,7 @@ describe("Outdated terms (§5.1)", () => {
 
   it("a leader gets no response in the turn in which the member learns of a later term", () => {
     const one = new LoneMember({ term: 1 });
-    inTurn(one, [2, { kind: "heartbeat", term: term(1), round: 4, commit: at(0) }], [3, other]);
+    inTurn(one, [2, { kind: "heartbeat", term: term(1), round: 4, commit: logIndex(0) }], [3, other]);
     expect(one.sent("heartbeat-response")).toEqual([]);
   });
 });
@@ -77,7 +77,7 @@ describe("Outdated terms (§5.1)", () => {
 describe("Members that crash (§5.5)", () => {
   it("requests to them are repeated, and a second response does no harm", () => {
     const one = new LoneMember({ term: 1 });
-    const message = append(logOf([1]), 0, 1, { term: 1, commit: 1 });
+    const message = append(createLog([1]), 0, 1, { term: 1, commit: 1 });
     one.receive(2, message);
     one.receive(2, message);
     expect(one.sent("append-response").map(({ message: { outcome } }) => outcome)).toEqual([
@@ -102,7 +102,7 @@ describe("Members that crash (§5.5)", () => {
     one.receive(3, { kind: "heartbeat-response", term: term(1), round: 0, needsSnapshot: false }, 2);
     one.acknowledge(3, 1); // sent before its restart
     expect(one.status.commit).toBe(0);
-    const outcome = { kind: "accepted", match: at(1) } as const;
+    const outcome = { kind: "accepted", match: logIndex(1) } as const;
     one.receive(3, { kind: "append-response", term: term(1), round: 0, outcome }, 2);
     expect(one.status.commit).toBe(1);
   });
@@ -132,7 +132,7 @@ describe("Timing (§5.6; thesis §6.2)", () => {
   it("a member stops if it sees two leaders in one term", () => {
     const one = new LoneMember();
     one.elect(2);
-    const heartbeat = { kind: "heartbeat", term: term(1), round: 1, commit: at(0) } as const;
+    const heartbeat = { kind: "heartbeat", term: term(1), round: 1, commit: logIndex(0) } as const;
     expect(() => one.receive(3, heartbeat)).toThrow(/one leader/);
   });
 });

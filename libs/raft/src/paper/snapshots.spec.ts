@@ -1,13 +1,13 @@
-import { at, LoneMember, member, term } from "../../testing/lone-member";
-import { append, logOf } from "../../testing/log-fixtures";
+import { logIndex, LoneMember, member, term } from "../../testing/lone-member";
+import { append, createLog } from "../../testing/log-fixtures";
 
 /** Raft paper, section 7 and figure 13. The data travel outside the core (see the README). */
 
 const configuration = { incoming: [1n, 2n, 3n].map((id) => member(Number(id))), outgoing: [], learners: [] };
 
 function offer(now: number, index: number, ofTerm: number, transfer = 1) {
-  const log = logOf(Array.from({ length: index }, () => ofTerm));
-  const snapshot = { term: term(ofTerm), index: at(index), chain: log.at(-1)!.chain, configuration };
+  const log = createLog(Array.from({ length: index }, () => ofTerm));
+  const snapshot = { term: term(ofTerm), index: logIndex(index), chain: log.at(-1)!.chain, configuration };
   return { kind: "install-snapshot", term: term(now), round: 1, transfer, snapshot } as const;
 }
 
@@ -16,15 +16,15 @@ describe("Compacting the log (§7)", () => {
     const one = new LoneMember({ log: bigLog(5003), commit: 5003 });
     expect(one.status.applied).toBe(5003);
     expect(one.did("compact")).toEqual([]);
-    one.step({ kind: "applied-durably", index: at(5002) });
+    one.step({ kind: "applied-durably", index: logIndex(5002) });
     expect(one.did("compact")).toMatchObject([{ upTo: 2 }]);
   });
 
   it("the term of the last removed entry stays known, for the consistency check", () => {
-    const log = logOf([1, 1, 1, 1]);
+    const log = createLog([1, 1, 1, 1]);
     const one = new LoneMember({ log, commit: 4 });
-    one.step({ kind: "compacted", at: { term: term(1), index: at(2) }, chain: log[1]!.chain });
-    one.receive(2, append(logOf([1, 1, 1, 1]), 2, 4, { term: 1, commit: 4 }));
+    one.step({ kind: "compacted", at: { term: term(1), index: logIndex(2) }, chain: log[1]!.chain });
+    one.receive(2, append(createLog([1, 1, 1, 1]), 2, 4, { term: 1, commit: 4 }));
     expect(one.sent("append-response")).toMatchObject([
       { message: { outcome: { kind: "accepted", match: 4 } } },
     ]);
@@ -44,13 +44,13 @@ describe("Compacting the log (§7)", () => {
       const { round } = one.sent("heartbeat").at(-1)!.message;
       one.acknowledge(2, 21, round);
       one.acknowledge(3, 5, round);
-      one.step({ kind: "applied-durably", index: at(21), stateBytes });
+      one.step({ kind: "applied-durably", index: logIndex(21), stateBytes });
       expect(one.did("compact")).toMatchObject([{ upTo }]);
     },
   );
 
   function bigLog(count: number) {
-    return logOf(Array.from({ length: count }, () => 1));
+    return createLog(Array.from({ length: count }, () => 1));
   }
 });
 
@@ -92,7 +92,7 @@ describe("Receiving a snapshot (figure 13)", () => {
     expect(one.did("install-snapshot")).toEqual([]);
     one.persist();
     expect(one.did("install-snapshot")).toMatchObject([{ index: 5 }]);
-    one.step({ kind: "snapshot-installed", index: at(5) });
+    one.step({ kind: "snapshot-installed", index: logIndex(5) });
     expect(one.status).toMatchObject({ last: { term: 2, index: 5 }, commit: 5, applied: 5, compacted: 5 });
   });
 
@@ -100,7 +100,7 @@ describe("Receiving a snapshot (figure 13)", () => {
     const one = new LoneMember({ voters: 2, term: 3 });
     one.receive(2, offer(3, 5, 2));
     one.step({ kind: "snapshot-staged", transfer: 1 });
-    one.step({ kind: "snapshot-installed", index: at(5) });
+    one.step({ kind: "snapshot-installed", index: logIndex(5) });
     expect(one.status.configuration).toEqual(configuration);
   });
 
@@ -123,11 +123,11 @@ describe("Receiving a snapshot (figure 13)", () => {
 
 describe("Sending a snapshot (§7)", () => {
   it("a follower that needs removed entries gets a snapshot, and nothing else meanwhile", () => {
-    const log = logOf([1, 1, 1]);
+    const log = createLog([1, 1, 1]);
     const one = new LoneMember({ log, commit: 3 });
-    one.step({ kind: "compacted", at: { term: term(1), index: at(3) }, chain: log[2]!.chain });
+    one.step({ kind: "compacted", at: { term: term(1), index: logIndex(3) }, chain: log[2]!.chain });
     one.elect(2);
-    const outcome = { kind: "rejected", previous: at(3), hint: { term: term(0), index: at(0) } } as const;
+    const outcome = { kind: "rejected", previous: logIndex(3), hint: { term: term(0), index: logIndex(0) } } as const;
     one.receive(3, { kind: "append-response", term: term(2), round: 0, outcome });
     one.tick();
     const { round } = one.sent("heartbeat")[0]!.message;
@@ -139,7 +139,7 @@ describe("Sending a snapshot (§7)", () => {
       kind: "snapshot-opened",
       to: member(3),
       transfer,
-      at: { term: term(1), index: at(3), configuration },
+      at: { term: term(1), index: logIndex(3), configuration },
     });
     one.propose("x");
     expect(one.sent("install-snapshot")).toMatchObject([

@@ -1,7 +1,7 @@
-import { at, LoneMember, member, term } from "../../testing/lone-member";
+import { logIndex, LoneMember, member, term } from "../../testing/lone-member";
 
 const VOTE = { kind: "vote-response", term: term(1), granted: true } as const;
-const LAST = { term: term(0), index: at(0) };
+const LAST = { term: term(0), index: logIndex(0) };
 
 describe("a campaign", () => {
   it("counts no vote as a pre-vote, and no pre-vote as a vote", () => {
@@ -32,7 +32,7 @@ describe("a campaign", () => {
   it("ends when the members change", () => {
     const one = new LoneMember();
     one.stand(2);
-    one.step({ kind: "applied", index: at(0), configuration: one.status.configuration });
+    one.step({ kind: "applied", index: logIndex(0), configuration: one.status.configuration });
     expect(one.status.role).toBe("follower");
   });
 
@@ -40,7 +40,7 @@ describe("a campaign", () => {
     const one = new LoneMember({ term: 1 });
     one.tickUntilCampaign();
     one.step({ kind: "campaign", term: term(1) });
-    one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: at(0) });
+    one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: logIndex(0) });
     one.receive(3, { kind: "vote", term: term(1), last: LAST, transfer: true });
     expect(one.status).toMatchObject({ role: "follower", leader: member(2), vote: undefined });
   });

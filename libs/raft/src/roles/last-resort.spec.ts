@@ -1,11 +1,11 @@
 import { configurationData } from "../../testing/configuration-data";
-import { append, idAt, logOf } from "../../testing/log-fixtures";
-import { at, LoneMember, member, term } from "../../testing/lone-member";
+import { append, idAt, createLog } from "../../testing/log-fixtures";
+import { logIndex, LoneMember, member, term } from "../../testing/lone-member";
 import { crcChainHash } from "../chain-hash";
 import type { Configuration, Entry } from "../types";
 
 const STUCK_TICKS = 30;
-const log = logOf([1, 1, 2, 2]);
+const log = createLog([1, 1, 2, 2]);
 
 function ask(voter: LoneMember, last = idAt(log, 2)) {
   voter.clear();
@@ -20,7 +20,7 @@ describe("a voter with the longer log", () => {
     const voter = new LoneMember({ voters: 2, log: changes });
     voter.defersApplies = true;
     voter.receive(2, append(changes, 4, 4, { term: 2, commit: 3 }));
-    voter.step({ kind: "apply-paused", readUpTo: at(4), changes: 3 });
+    voter.step({ kind: "apply-paused", readUpTo: logIndex(4), changes: 3 });
     voter.step({ kind: "leader-lost", leader: member(2), term: term(2) });
     return voter;
   }
@@ -40,11 +40,11 @@ describe("a voter with the longer log", () => {
     const [sound, stuck] = [new LoneMember({ voters: 2, log }), held()];
     for (const voter of [sound, stuck]) voter.tick(STUCK_TICKS);
     expect(ask(sound)).not.toHaveProperty("tail");
-    expect(ask(stuck, idAt(logOf([1, 1, 1]), 3))).not.toHaveProperty("tail");
+    expect(ask(stuck, idAt(createLog([1, 1, 1]), 3))).not.toHaveProperty("tail");
   });
 
   it("sends only entries that are on its disk", () => {
-    const voter = new LoneMember({ log: log.slice(0, 3), repairUntil: { term: term(5), index: at(9) } });
+    const voter = new LoneMember({ log: log.slice(0, 3), repairUntil: { term: term(5), index: logIndex(9) } });
     voter.defersWrites = true;
     voter.receive(2, append(log, 3, 4, { term: 2, commit: 0 }));
     voter.step({ kind: "leader-lost", leader: member(2), term: term(2) });
@@ -81,8 +81,8 @@ describe("a candidate that gets a tail", () => {
   });
 
   it.each([
-    ["is longer by now", logOf([1, 1, 1])],
-    ["has another history", logOf([1, 1], "y")],
+    ["is longer by now", createLog([1, 1, 1])],
+    ["has another history", createLog([1, 1], "y")],
   ])("keeps its log if that %s", (_, own) => {
     const candidate = offered(own, append(log, 2, 4, { term: 2, commit: 0 }));
     expect(candidate.status.last).toEqual(idAt(own, own.length));
@@ -113,7 +113,7 @@ describe("a candidate that gets a tail", () => {
 
   describe("with a change of the voters", () => {
     const data = configurationData({ kind: "add-voter", member: member(4) });
-    const bare = { term: term(2), index: at(4), type: "configuration" as const, data };
+    const bare = { term: term(2), index: logIndex(4), type: "configuration" as const, data };
     const changed = [...log.slice(0, 3), { ...bare, chain: crcChainHash(log[2]!.chain, bare) }];
 
     it("ends its campaign until it has applied that change", () => {
@@ -127,7 +127,7 @@ describe("a candidate that gets a tail", () => {
 
     it("takes only the entries before it, if it is held", () => {
       const candidate = new LoneMember({ log: log.slice(0, 2), term: 2 });
-      candidate.step({ kind: "apply-paused", readUpTo: at(0), changes: 0 });
+      candidate.step({ kind: "apply-paused", readUpTo: logIndex(0), changes: 0 });
       candidate.tickUntilCampaign();
       refuseWith(candidate, append(changed, 2, 4, { term: 2, commit: 0 }));
       expect(candidate.status).toMatchObject({ role: "pre-candidate", last: idAt(log, 3) });
@@ -139,7 +139,7 @@ describe("a voter that has lost entries which the candidate lacks", () => {
   function lost(applied = 0, outgoing = [member(1), member(2)]): LoneMember {
     const voter = new LoneMember({ terms: [1, 1], term: 2, applied, repairUntil: idAt(log, 4) });
     const configuration = { incoming: [member(2), member(3)], outgoing, learners: [] };
-    voter.step({ kind: "applied", index: at(applied), configuration });
+    voter.step({ kind: "applied", index: logIndex(applied), configuration });
     return voter;
   }
 
@@ -181,7 +181,7 @@ describe("a candidate that gets unsure votes", () => {
     const voters = { incoming: incoming.map(member), outgoing: outgoing.map(member), learners: [] };
     candidate.step({
       kind: "applied",
-      index: at(4),
+      index: logIndex(4),
       configuration: { ...voters, ...objects } as Configuration,
     });
     candidate.tickUntilCampaign();

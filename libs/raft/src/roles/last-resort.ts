@@ -30,7 +30,7 @@ function isStuck({ leaderlessTicks, options }: RaftMember): boolean {
 }
 
 /** Returns the entries for a candidate whose log ends with `last`, if this member has more and can't lead. */
-export function tailFor(member: RaftMember, last: EntryId): AppendMessage | undefined {
+export function logTailForCandidate(member: RaftMember, last: EntryId): AppendMessage | undefined {
   const { log, term, options } = member;
   if (!isStuck(member) || member.mayCampaign || last.index >= log.durable || !log.contains(last))
     return undefined;

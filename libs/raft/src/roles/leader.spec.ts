@@ -1,5 +1,5 @@
-import { logOf } from "../../testing/log-fixtures";
-import { at, LoneMember, member, term } from "../../testing/lone-member";
+import { createLog } from "../../testing/log-fixtures";
+import { logIndex, LoneMember, member, term } from "../../testing/lone-member";
 
 /** Leads term 2, and has committed entry 4 with member 2. */
 function leader(): LoneMember {
@@ -18,7 +18,7 @@ describe("a leader", () => {
     const before = one.status;
     const [stranger, view] = [
       member(9),
-      { term: term(1), index: at(3), configuration: before.configuration },
+      { term: term(1), index: logIndex(3), configuration: before.configuration },
     ];
     beat(one, 9, true);
     one.receive(9, { kind: "timeout-now", term: term(2) }, 2);
@@ -49,7 +49,7 @@ describe("a leader", () => {
       leader().step({ kind: "propose-configuration", id: 1, expectedTerm: term(2), data }),
     ).toThrow("leader's own");
     const configuration = { incoming: [], outgoing: [], learners: [] };
-    expect(() => leader().step({ kind: "applied", index: at(4), configuration })).toThrow("has a voter");
+    expect(() => leader().step({ kind: "applied", index: logIndex(4), configuration })).toThrow("has a voter");
   });
 
   it.each([
@@ -66,7 +66,7 @@ describe("a leader", () => {
   it("reports that another member has won its transfer", () => {
     const one = leader();
     one.step({ kind: "transfer-leadership", id: 9, to: member(3) });
-    one.receive(2, { kind: "heartbeat", term: term(3), round: 1, commit: at(0) });
+    one.receive(2, { kind: "heartbeat", term: term(3), round: 1, commit: logIndex(0) });
     expect(one.did("transfer-ended")).toMatchObject([{ outcome: "another-leader" }]);
   });
 
@@ -87,7 +87,7 @@ describe("a leader that sends a snapshot", () => {
     const one = leader();
     beat(one, 3, true);
     const { transfer } = one.did("open-snapshot")[0]!;
-    const view = { term: term(1), index: at(index), configuration: one.status.configuration };
+    const view = { term: term(1), index: logIndex(index), configuration: one.status.configuration };
     one.step({ kind: "snapshot-opened", to: member(3), transfer, at: view });
     one.clear();
     return { one, transfer };
@@ -106,7 +106,7 @@ describe("a leader that sends a snapshot", () => {
 
   it("gives up a view that its log no longer continues", () => {
     const { one, transfer } = sending(2);
-    one.step({ kind: "compacted", at: { term: term(1), index: at(3) }, chain: logOf([1, 1, 1])[2]!.chain });
+    one.step({ kind: "compacted", at: { term: term(1), index: logIndex(3) }, chain: createLog([1, 1, 1])[2]!.chain });
     beat(one, 3, true);
     beat(one, 3, true);
     expect([one.sent("install-snapshot"), one.did("close-snapshot")]).toMatchObject([[], [{ transfer }]]);
@@ -114,11 +114,11 @@ describe("a leader that sends a snapshot", () => {
 
   it("keeps four times as much log for the receiver, and asks for each compaction once", () => {
     const compactions = (one: LoneMember): number[] => {
-      for (let times = 0; times < 2; times += 1) one.step({ kind: "applied-durably", index: at(4) });
+      for (let times = 0; times < 2; times += 1) one.step({ kind: "applied-durably", index: logIndex(4) });
       return one.did("compact").map(({ upTo }) => upTo);
     };
     const { one } = sending();
     expect([compactions(one), compactions(leader())]).toEqual([[], [4]]);
-    expect(() => one.step({ kind: "applied-durably", index: at(3) })).toThrow("never moves back");
+    expect(() => one.step({ kind: "applied-durably", index: logIndex(3) })).toThrow("never moves back");
   });
 });

@@ -1,6 +1,6 @@
-import { at, LoneMember, term } from "../../testing/lone-member";
+import { logIndex, LoneMember, term } from "../../testing/lone-member";
 
-const HEARTBEAT = { kind: "heartbeat", term: term(1), round: 1, commit: at(0) } as const;
+const HEARTBEAT = { kind: "heartbeat", term: term(1), round: 1, commit: logIndex(0) } as const;
 const refusal = (id: number) => ({ to: 3, message: { id, index: undefined } });
 
 function follower(): LoneMember {

@@ -1,4 +1,4 @@
-import { at, LoneMember, member } from "../../testing/lone-member";
+import { logIndex, LoneMember, member } from "../../testing/lone-member";
 
 const FAR = 3;
 
@@ -78,7 +78,7 @@ describe("a leader", () => {
   it("repeats a large entry for a learner only when it can't be under way any more", () => {
     const leader = leaderWith(1, 1_000_000);
     const { term } = leader.status;
-    const outcome = { kind: "rejected", previous: at(2), hint: { term, index: at(1) } } as const;
+    const outcome = { kind: "rejected", previous: logIndex(2), hint: { term, index: logIndex(1) } } as const;
     const copiesAfter = (ticks: number): number => {
       for (let ticked = 0; ticked < ticks; ticked += 1) tick(leader);
       leader.receive(FAR, { kind: "append-response", term, round: 0, outcome });

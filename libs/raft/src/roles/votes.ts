@@ -1,7 +1,7 @@
 import type { Message } from "../message";
 import type { MemberId } from "../types";
 import type { RaftMember } from "../member/member";
-import { isUnsureAbout, tailFor } from "./last-resort";
+import { isUnsureAbout, logTailForCandidate } from "./last-resort";
 import type { RoleBehaviour } from "./role-behaviour";
 
 type PreVote = Extract<Message, { kind: "pre-vote" }>;
@@ -29,7 +29,7 @@ export function respondToPreVote(
   const mayVote = message.term > member.term && !isSticky(member, role);
   const granted = mayVote && member.isUpToDate(message.last);
   const unsure = mayVote && isUnsureAbout(member, message.last);
-  const tail = mayVote ? tailFor(member, message.last) : undefined;
+  const tail = mayVote ? logTailForCandidate(member, message.last) : undefined;
   member.send(from, {
     kind: "pre-vote-response",
     term: granted ? message.term : member.term,

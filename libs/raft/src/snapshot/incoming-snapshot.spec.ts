@@ -1,8 +1,8 @@
-import { append, idAt, logOf } from "../../testing/log-fixtures";
-import { at, LoneMember, term } from "../../testing/lone-member";
+import { append, idAt, createLog } from "../../testing/log-fixtures";
+import { logIndex, LoneMember, term } from "../../testing/lone-member";
 import { DivergedError } from "../log/divergence";
 
-const LOG = logOf([1, 1, 1, 1, 1, 1]);
+const LOG = createLog([1, 1, 1, 1, 1, 1]);
 
 function offer(one: LoneMember, transfer: number, index = 5, inTerm = 1): void {
   const snapshot = {
@@ -22,7 +22,7 @@ function fetching(): LoneMember {
 }
 
 function needsSnapshot(one: LoneMember): boolean {
-  one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: at(0) });
+  one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: logIndex(0) });
   return one.sent("heartbeat-response").at(-1)!.message.needsSnapshot;
 }
 
@@ -52,7 +52,7 @@ describe("a member that is offered a snapshot", () => {
 
   it("installs only what it has fetched, and stops if something else was installed", () => {
     const one = fetching();
-    expect(() => one.step({ kind: "snapshot-installed", index: at(5) })).toThrow(
+    expect(() => one.step({ kind: "snapshot-installed", index: logIndex(5) })).toThrow(
       "only the snapshot at the start",
     );
     stage(one, 6);
@@ -60,7 +60,7 @@ describe("a member that is offered a snapshot", () => {
     stage(one);
     stage(one);
     expect(one.did("install-snapshot")).toHaveLength(1);
-    expect(() => one.step({ kind: "snapshot-installed", index: at(6) })).toThrow(
+    expect(() => one.step({ kind: "snapshot-installed", index: logIndex(6) })).toThrow(
       "only the snapshot at the start",
     );
   });

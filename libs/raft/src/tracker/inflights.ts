@@ -44,7 +44,7 @@ export class Inflights {
   /** True if the link's speed explains why the oldest append has no response yet. */
   get mayStillArrive(): boolean {
     const oldest = this.#sent.peek();
-    return oldest !== undefined && this.#tick - oldest.tick < this.pace.patienceFor(this.#bytes);
+    return oldest !== undefined && this.#tick - oldest.tick < this.pace.timeoutTicksFor(this.#bytes);
   }
 
   tick(): void {

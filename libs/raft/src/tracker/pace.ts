@@ -40,7 +40,7 @@ export class Pace {
   }
 
   /** Returns twice the ticks that `bytesInFlight` are expected to need. */
-  patienceFor(bytesInFlight: number): number {
+  timeoutTicksFor(bytesInFlight: number): number {
     return Math.min(Math.floor((2 * bytesInFlight * this.#windowTicks) / this.#bytes), RESPONSE_TIMEOUT_TICKS_MAX);
   }
 

@@ -53,10 +53,10 @@ export class OccurrenceCount {
   readonly #counts = new Map<Occurrence, number>();
 
   record(occurrence: Occurrence): void {
-    this.#counts.set(occurrence, this.of(occurrence) + 1);
+    this.#counts.set(occurrence, this.countOf(occurrence) + 1);
   }
 
-  of(occurrence: Occurrence): number {
+  countOf(occurrence: Occurrence): number {
     return this.#counts.get(occurrence) ?? 0;
   }
 }

@@ -23,7 +23,7 @@ import {
   type MembershipError,
   type MembershipRequest,
 } from "./membership";
-import { afterOldFailover, CLUSTER_VERSION_MIN, rulesAt } from "../migrations/old-rules";
+import { afterOldFailover, CLUSTER_VERSION_MIN, rulesForVersion } from "../migrations/old-rules";
 
 /** The number of change ids that are remembered. Changes are rare, and a repetition comes within seconds. */
 const REMEMBERED_CHANGES = 64;
@@ -403,7 +403,7 @@ function withPublishedAttributes(
   membership: Membership,
   { name, clientUrls, clusterVersionMax, site, isStandby }: PublishedAttributes,
 ): ClusterMember {
-  const { storesVersions, storesSites } = rulesAt(membership.clusterVersion);
+  const { storesVersions, storesSites } = rulesForVersion(membership.clusterVersion);
   return {
     ...member,
     name,

@@ -1,5 +1,5 @@
-import { hexId, parseHexId, textOf, utf8 } from "@quorate/base";
-import { objectsOf } from "@quorate/quorum";
+import { hexId, parseHexId, decodeUtf8, utf8 } from "@quorate/base";
+import { pickWitnessKeys } from "@quorate/quorum";
 import type { Configuration, MemberId } from "@quorate/raft";
 import type { StateBatch, StateView } from "../columns";
 import { assertApplicable, assertKnownFormat } from "../cluster-version";
@@ -11,7 +11,7 @@ import {
   type Membership,
   type WitnessSetting,
 } from "./membership";
-import { CLUSTER_VERSION_FIRST, rulesAt } from "../migrations/old-rules";
+import { CLUSTER_VERSION_FIRST, rulesForVersion } from "../migrations/old-rules";
 
 /**
  * The row "membership" of `meta` is JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would lose digits. The effect hash covers these bytes, so every member must write the same.
@@ -68,7 +68,7 @@ export function storeMembership(batch: StateBatch, membership: Membership): void
 export function encodeMembership(membership: Membership): Uint8Array {
   const { clusterId, clusterVersion, members, removed, configuration, changes, departures, witness } =
     membership;
-  const { storesVersions } = rulesAt(clusterVersion);
+  const { storesVersions } = rulesForVersion(clusterVersion);
   const usualFormat = storesVersions ? FORMAT : FORMAT_WITHOUT_VERSION;
   const row: MembershipRow = {
     format: owesJump(membership) ? FORMAT_WITH_JUMP : usualFormat,
@@ -94,7 +94,7 @@ export function encodeMembership(membership: Membership): Uint8Array {
     ...(departures && {
       departures: departures.map(({ id, name, why, at }) => ({ id: hexId(id), name, why, at })),
     }),
-    ...(witness && { witness: { ...pickWitnessSetting(witness), ...objectsOf(configuration) } }),
+    ...(witness && { witness: { ...pickWitnessSetting(witness), ...pickWitnessKeys(configuration) } }),
     isUnused: membership.isUnused,
     interimVoter: membership.interimVoter === undefined ? undefined : hexId(membership.interimVoter),
     jumpAbove: membership.jumpAbove,
@@ -103,7 +103,7 @@ export function encodeMembership(membership: Membership): Uint8Array {
 }
 
 export function decodeMembership(bytes: Uint8Array): Membership {
-  const row = JSON.parse(textOf(bytes)) as MembershipRow;
+  const row = JSON.parse(decodeUtf8(bytes)) as MembershipRow;
   assertKnownFormat("the membership", row.format, FORMAT_WITH_JUMP);
   return {
     founded: true,
@@ -119,7 +119,7 @@ export function decodeMembership(bytes: Uint8Array): Membership {
       incoming: row.incoming.map(parseMemberId),
       outgoing: row.outgoing.map(parseMemberId),
       learners: row.learners.map(parseMemberId),
-      ...objectsOf(row.witness ?? {}),
+      ...pickWitnessKeys(row.witness ?? {}),
     },
     changes: row.changes.map(parseHexId),
     ...(row.departures && { departures: row.departures.map((departure) => ({ ...departure, id: parseMemberId(departure.id) })) }),

@@ -38,7 +38,7 @@ const RULES: readonly Rules[] = Array.from({ length: CLUSTER_VERSION_MIN + 1 }, 
   storesSites: version >= 10,
 }));
 
-export function rulesAt(clusterVersion: number): Rules {
+export function rulesForVersion(clusterVersion: number): Rules {
   return RULES[Math.min(clusterVersion, CLUSTER_VERSION_MIN)]!;
 }
 

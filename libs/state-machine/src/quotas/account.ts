@@ -1,6 +1,6 @@
-import { afterPrefix, compareBytes, copyOf, EMPTY_BYTES, textOf } from "@quorate/base";
+import { afterPrefix, compareBytes, copyBytes, EMPTY_BYTES, decodeUtf8 } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
-import { liveBytesOf, type ReadView, type Revision } from "@quorate/mvcc";
+import { liveKeyValueBytes, type ReadView, type Revision } from "@quorate/mvcc";
 import { HistoryHistogram } from "./history-marks";
 import { DELETION_TIMESTAMP_BYTES, LAST_STATUS_BYTES } from "./kubernetes-objects";
 import {
@@ -49,7 +49,7 @@ export class Account {
     const { kind, name, limits } = this;
     return kind === "prefix"
       ? { prefix: name, user: "", limits }
-      : { prefix: EMPTY_BYTES, user: textOf(name), limits };
+      : { prefix: EMPTY_BYTES, user: decodeUtf8(name), limits };
   }
 
   quota(compactRevision: Revision): Quota {
@@ -90,10 +90,10 @@ export class Account {
     let work = SEEK_ROWS;
     let row = rows.next();
     for (; row !== undefined && work < SEEK_ROWS + rowsMax; row = rows.next()) {
-      this.#add(liveBytesOf(row.key, row.value), 1);
+      this.#add(liveKeyValueBytes(row.key, row.value), 1);
       work += 1 + Math.floor(row.key.length / KEY_BYTES_PER_ROW);
     }
-    this.uncounted = row && copyOf(row.key);
+    this.uncounted = row && copyBytes(row.key);
     return work;
   }
 
@@ -102,7 +102,7 @@ export class Account {
    *
    * @param updatesObject Whether the request only updates one Kubernetes object.
    */
-  refusalOf(
+  checkLimits(
     growth: Growth,
     compactRevision: Revision,
     updatesObject = false,

@@ -53,8 +53,8 @@ function* matchingAccounts({ prefixes, users }: Accounts, { prefix, user, from }
 }
 
 function maySee({ access, caller }: QuotaRequester, { kind, name }: Account): boolean {
-  if (access.refusalOfRoot(caller) === undefined) return true;
+  if (access.checkRoot(caller) === undefined) return true;
   if (kind === "user") return equalBytes(name, utf8(caller?.user ?? ""));
   const range = { key: name, rangeEnd: afterPrefix(name) ?? Uint8Array.of(0) };
-  return access.refusalOfRead(caller, range) === undefined;
+  return access.checkRead(caller, range) === undefined;
 }

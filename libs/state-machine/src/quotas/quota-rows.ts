@@ -1,7 +1,7 @@
 import {
   afterPrefix,
   concatBytes,
-  copyOf,
+  copyBytes,
   equalBytes,
   readUint64,
   utf8,
@@ -63,7 +63,7 @@ export function storedAccounts(view: StateView, kind: Account["kind"]): Account[
   const start = ACCOUNT_ROW_PREFIXES[kind];
   using rows = view.scan("meta", start, afterPrefix(start));
   for (let row = rows.next(); row !== undefined; row = rows.next())
-    accounts.push(decodeAccount(kind, copyOf(row.key.subarray(start.length)), row.value));
+    accounts.push(decodeAccount(kind, copyBytes(row.key.subarray(start.length)), row.value));
   return accounts;
 }
 
@@ -78,18 +78,18 @@ export function storedQuotas(view: StateView): QuotaDefinition[] {
  *
  * @returns `undefined` for a row of `meta` that defines no quota.
  */
-export function quotaInRow(key: Uint8Array, row: Uint8Array): QuotaDefinition | undefined {
+export function tryDecodeQuotaRow(key: Uint8Array, row: Uint8Array): QuotaDefinition | undefined {
   const kind = (["prefix", "user"] as const).find((candidate) =>
     equalBytes(key.subarray(0, ACCOUNT_ROW_PREFIXES[candidate].length), ACCOUNT_ROW_PREFIXES[candidate]),
   );
-  return kind && decodeAccount(kind, copyOf(key.subarray(ACCOUNT_ROW_PREFIXES[kind].length)), row).definition;
+  return kind && decodeAccount(kind, copyBytes(key.subarray(ACCOUNT_ROW_PREFIXES[kind].length)), row).definition;
 }
 
 export function storedOwners(view: StateView): (readonly [id: LeaseId, user: Uint8Array])[] {
   const owners: [LeaseId, Uint8Array][] = [];
   using rows = view.scan("meta", OWNER_ROW_PREFIX, afterPrefix(OWNER_ROW_PREFIX));
   for (let row = rows.next(); row !== undefined; row = rows.next())
-    owners.push([readLease(row.key, OWNER_ROW_PREFIX.length), copyOf(row.value)]);
+    owners.push([readLease(row.key, OWNER_ROW_PREFIX.length), copyBytes(row.value)]);
   return owners;
 }
 
@@ -107,6 +107,6 @@ function decodeAccount(kind: Account["kind"], name: Uint8Array, row: Uint8Array)
   account.peakBytes = readNumber();
   account.overdraft = readNumber();
   for (let bucketsLeft = readNumber(); bucketsLeft > 0; bucketsLeft -= 1) account.history.numbers.push(readNumber(), readNumber());
-  if (offset + 8 < row.length) account.uncounted = copyOf(row.subarray(offset + 8));
+  if (offset + 8 < row.length) account.uncounted = copyBytes(row.subarray(offset + 8));
   return account;
 }

@@ -97,7 +97,7 @@ export function appliedLimits(limits: QuotaLimits): QuotaLimits {
 }
 
 /** Validates a command without looking at the state. Returns the reason if it is invalid. */
-export function faultOfQuotaCommand(command: QuotaCommand): string | undefined {
+export function validateQuotaCommand(command: QuotaCommand): string | undefined {
   if (command.action === "count") return undefined;
   const { prefix, user } = command;
   if (prefix.length === 0 && user === "")
@@ -132,7 +132,7 @@ export function isLiveQuota({ writeRate, requestRate, watchers }: QuotaLimits): 
 }
 
 /** Returns a digest of a live quota, and 0 for other quotas. The sum over all quotas shows whether two sets of live quotas are equal. */
-export function liveDigestOf({ prefix, user, limits }: QuotaDefinition): number {
+export function liveQuotaDigest({ prefix, user, limits }: QuotaDefinition): number {
   if (!isLiveQuota(limits)) return 0;
   return 1 + crc32(prefix, crc32(utf8([user, ...QUOTA_LIMIT_NAMES.map((name) => limits[name])].join())));
 }

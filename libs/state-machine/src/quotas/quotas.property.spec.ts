@@ -1,5 +1,5 @@
 import { binaryString, EMPTY_BYTES } from "@quorate/base";
-import { liveBytesOf, type Event } from "@quorate/mvcc";
+import { liveKeyValueBytes, type Event } from "@quorate/mvcc";
 import * as fc from "fast-check";
 import { commands as storeCommands, resolveRevisions } from "../../../mvcc/testing/request-arbitraries";
 import { leaseCommands } from "../../testing/lease-arbitraries";
@@ -43,7 +43,7 @@ function sizesIn({ store }: StateFixture): Sizes {
   const sizes = new Map<string, number>();
   using rows = store.scan("latest", EMPTY_BYTES, undefined);
   for (let row = rows.next(); row !== undefined; row = rows.next())
-    sizes.set(binaryString(row.key), liveBytesOf(row.key, row.value));
+    sizes.set(binaryString(row.key), liveKeyValueBytes(row.key, row.value));
   return sizes;
 }
 

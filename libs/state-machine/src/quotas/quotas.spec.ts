@@ -1,10 +1,10 @@
 import { SYSTEM, type AuthCommand, type Caller } from "@quorate/auth";
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import type { RequestOp } from "@quorate/mvcc";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { deleteRequest, lease, putRequest, revision, txnRequest } from "../../../mvcc/testing/requests";
 import { fullRows, incrementRows } from "../../testing/backup-rows";
-import { listedQuotas, quotaPageOf, removeQuota, setQuota } from "../../testing/quota-commands";
+import { listedQuotas, readQuotaPage, removeQuota, setQuota } from "../../testing/quota-commands";
 import { StateFixture } from "../../testing/state-fixture";
 import { STATE_COLUMNS, type StateColumn } from "../columns";
 import { StateRestorer } from "../restoring/state-restorer";
@@ -235,7 +235,7 @@ describe("the quota of a user", () => {
     ).toEqual(["permission-denied", "permission-denied", "user-name-empty"]);
     const seenBy = (user: string, query = {}): string[] =>
       listedQuotas(store.machine, { limit: 1, ...query }, { caller: caller(user) }).map(
-        (quota) => textOf(quota.prefix) + quota.user,
+        (quota) => decodeUtf8(quota.prefix) + quota.user,
       );
     expect(seenBy("root")).toEqual(["/", "/ann/", "/ann/x", "/bob/", "ann", "bob"]);
     expect(seenBy("ann")).toEqual(["/ann/", "/ann/x", "ann"]);
@@ -267,7 +267,7 @@ describe("bad quotas", () => {
     const commands = [setQuota({ user: "ann" }, { leases: 1 }), removeQuota("/"), setQuota("/", { keys: 1 })];
     expect(store.run(...commands)).toEqual(["user-not-found", "quota-not-found", "too-many-quotas"]);
     expect(store.run(setQuota("/7/", { keys: 2 }), put("/77/a"), put("/77/b"))).toEqual(["ok", "ok", "keys"]);
-    expect(quotaPageOf(store.machine).quotas).toHaveLength(1000);
+    expect(readQuotaPage(store.machine).quotas).toHaveLength(1000);
     expect(listedQuotas(store.machine)).toHaveLength(QUOTAS_MAX);
   });
 });

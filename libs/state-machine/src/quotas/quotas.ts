@@ -1,5 +1,5 @@
 import type { AuthError, AuthState } from "@quorate/auth";
-import { copyOf, crc32, EMPTY_BYTES, ScratchMemory, utf8 } from "@quorate/base";
+import { copyBytes, crc32, EMPTY_BYTES, ScratchMemory, utf8 } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { KeySizes, ReadView, Revision, StoreRevisions } from "@quorate/mvcc";
 import type { StateBatch, StateView } from "../columns";
@@ -7,8 +7,8 @@ import { Account } from "./account";
 import { PrefixTable } from "./prefix-table";
 import {
   appliedLimits,
-  faultOfQuotaCommand,
-  liveDigestOf,
+  validateQuotaCommand,
+  liveQuotaDigest,
   QUOTAS_MAX,
   VERSION_BYTES,
   type Quota,
@@ -52,7 +52,7 @@ export class Quotas implements KeySizes {
   ) {
     for (const account of [...storedAccounts(view, "prefix"), ...storedAccounts(view, "user")]) {
       this.#tableOf(account).set(account.name, account);
-      this.liveDigest += liveDigestOf(account.definition);
+      this.liveDigest += liveQuotaDigest(account.definition);
       if (account.uncounted !== undefined) this.#counting.add(account);
       this.#updateCompactionHint(account, compactRevision);
     }
@@ -74,13 +74,13 @@ export class Quotas implements KeySizes {
     store: CheckedStore,
     auth: AuthState,
   ): Quota | QuotaError | AuthError | undefined {
-    const why = faultOfQuotaCommand(command);
+    const why = validateQuotaCommand(command);
     if (why !== undefined) return { code: "quota-invalid", why };
     if (command.action === "count") return void this.#count(store.view);
     const existing = this.#find(command);
     if (command.action === "remove") {
       if (existing !== undefined) return void this.#remove(existing);
-      return { code: "quota-not-found", prefix: copyOf(command.prefix), user: command.user };
+      return { code: "quota-not-found", prefix: copyBytes(command.prefix), user: command.user };
     }
     if (command.user !== "" && !auth.users.has(command.user)) return { code: "user-not-found" };
     if (existing === undefined && this.prefixes.size + this.users.size >= QUOTAS_MAX)
@@ -160,7 +160,7 @@ export class Quotas implements KeySizes {
 
   #createAccount({ prefix, user }: QuotaSubject, view: ReadView): Account {
     const account =
-      user === "" ? new Account("prefix", copyOf(prefix), {}) : new Account("user", utf8(user), {});
+      user === "" ? new Account("prefix", copyBytes(prefix), {}) : new Account("user", utf8(user), {});
     this.#tableOf(account).set(account.name, account);
     if (account.kind === "user") return account;
     account.uncount();
@@ -170,9 +170,9 @@ export class Quotas implements KeySizes {
   }
 
   #set(account: Account, { limits }: Pick<QuotaDefinition, "limits">): Account {
-    this.liveDigest -= liveDigestOf(account.definition);
+    this.liveDigest -= liveQuotaDigest(account.definition);
     account.limits = appliedLimits(limits);
-    this.liveDigest += liveDigestOf(account.definition);
+    this.liveDigest += liveQuotaDigest(account.definition);
     if (limits.leases === undefined) for (const id of account.leases ?? []) this.leaseEnded(id);
     this.#rowChanged(account);
     return account;

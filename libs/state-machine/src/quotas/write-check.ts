@@ -1,9 +1,9 @@
 import { afterPrefix, binaryString, compareBytes, successorOf } from "@quorate/base";
 import {
   isSingleKey,
-  liveBytesOf,
+  liveKeyValueBytes,
   rangeContains,
-  upperEndOf,
+  upperBound,
   type KeyRange,
   type PutRequest,
   type ReadView,
@@ -23,25 +23,25 @@ export interface CheckedStore {
 }
 
 /** Checks a put against the quotas of its prefixes, and returns the error of the longest prefix whose limit it exceeds. */
-export function refusalOfPut(
+export function checkPutQuota(
   prefixes: PrefixTable<Account>,
   store: CheckedStore,
   { key, value, ignoreValue }: PutRequest,
 ): QuotaExceededError | undefined {
   let entry = prefixes.innermost(key);
   if (entry === undefined) return undefined;
-  const before = liveBytesOf(key, store.view.get("latest", key));
+  const before = liveKeyValueBytes(key, store.view.get("latest", key));
   const written = ignoreValue ? before : key.length + value.length;
   const growth = { bytes: written - before, keys: before === 0 ? 1 : 0, written };
   for (; entry !== undefined; entry = entry.outer) {
-    const refusal = entry.value.refusalOf(growth, store.compactRevision);
+    const refusal = entry.value.checkLimits(growth, store.compactRevision);
     if (refusal !== undefined) return refusal;
   }
   return undefined;
 }
 
 /** Checks a transaction against the quotas. For each prefix, the net effect of the whole transaction counts. Deleted keys are read only if the puts alone exceed a limit. */
-export function refusalOfTxn(
+export function checkTxnQuota(
   prefixes: PrefixTable<Account>,
   store: CheckedStore,
   txn: TxnRequest,
@@ -49,15 +49,15 @@ export function refusalOfTxn(
 ): QuotaExceededError | undefined {
   const { growths, deletions } = computeUsageDeltas(prefixes, store.view, txn, path);
   for (const [account, growth] of growths) {
-    let refusal = account.refusalOf(growth, store.compactRevision);
+    let refusal = account.checkLimits(growth, store.compactRevision);
     if (refusal === undefined) continue;
     if (growth.keys === 0 && putsOneObject(txn, path))
-      refusal = account.refusalOf(growth, store.compactRevision, true);
+      refusal = account.checkLimits(growth, store.compactRevision, true);
     if (refusal === undefined) continue;
     for (const bytes of deletedSizes(store.view, account.name, deletions)) {
       growth.bytes -= bytes;
       growth.keys -= 1;
-      refusal = account.refusalOf(growth, store.compactRevision);
+      refusal = account.checkLimits(growth, store.compactRevision);
       if (refusal === undefined) break;
     }
     if (refusal !== undefined) return refusal;
@@ -98,7 +98,7 @@ function computeUsageDeltas(
       } else if (op.kind === "put" && prefixes.innermost(op.request.key) !== undefined) {
         const { key, value, ignoreValue } = op.request;
         const name = binaryString(key);
-        const before = liveBytesOf(key, view.get("latest", key));
+        const before = liveKeyValueBytes(key, view.get("latest", key));
         const put = puts.get(name) ?? { key, before, after: before, written: 0 };
         if (!ignoreValue) put.after = key.length + value.length;
         put.written += put.after;
@@ -128,10 +128,10 @@ function* deletedSizes(view: ReadView, prefix: Uint8Array, ranges: readonly KeyR
   let scannedUpTo = prefix;
   for (const range of ranges.toSorted((a, b) => compareBytes(a.key, b.key))) {
     const from = compareBytes(range.key, scannedUpTo) > 0 ? range.key : scannedUpTo;
-    const to = minRangeEnd(isSingleKey(range) ? successorOf(range.key) : upperEndOf(range), end);
+    const to = minRangeEnd(isSingleKey(range) ? successorOf(range.key) : upperBound(range), end);
     if (to !== undefined && compareBytes(from, to) >= 0) continue;
     using rows = view.scan("latest", from, to);
-    for (let row = rows.next(); row !== undefined; row = rows.next()) yield liveBytesOf(row.key, row.value);
+    for (let row = rows.next(); row !== undefined; row = rows.next()) yield liveKeyValueBytes(row.key, row.value);
     if (to === undefined) return;
     scannedUpTo = to;
   }

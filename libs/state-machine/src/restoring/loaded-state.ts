@@ -1,7 +1,7 @@
-import { afterPrefix, binaryString, copyOf, crc32, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
+import { afterPrefix, binaryString, copyBytes, crc32, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
 import type { LeaseRecord } from "@quorate/lease";
 import { type ValueLayout, versionAt, withValues, type Event, type Revision } from "@quorate/mvcc";
-import { META_ROWS, metaRowOf } from "../columns";
+import { META_ROWS, metaRowKind } from "../columns";
 import { ALL_RECORDS } from "../lease-rows";
 import { loadPosition, storePosition } from "../meta-rows";
 import type { Membership } from "../membership/membership";
@@ -106,13 +106,13 @@ export class LoadedState {
     const shared: SharedRow[] = [];
     using meta = this.#store.scan("meta", EMPTY_BYTES, undefined);
     for (let row = meta.next(); row !== undefined; row = meta.next()) {
-      const name = metaRowOf(row.key);
+      const name = metaRowKind(row.key);
       if (name !== undefined && META_ROWS[name] === "cluster")
-        shared.push({ column: "meta", key: copyOf(row.key), value: copyOf(row.value) });
+        shared.push({ column: "meta", key: copyBytes(row.key), value: copyBytes(row.value) });
     }
     using leases = this.#store.scan("lease", ALL_RECORDS.from, ALL_RECORDS.to);
     for (let row = leases.next(); row !== undefined; row = leases.next())
-      shared.push({ column: "lease", key: copyOf(row.key), value: copyOf(row.value) });
+      shared.push({ column: "lease", key: copyBytes(row.key), value: copyBytes(row.value) });
     return shared;
   }
 

@@ -1,6 +1,6 @@
-import { binaryString, copyOf, EMPTY_BYTES } from "@quorate/base";
+import { binaryString, copyBytes, EMPTY_BYTES } from "@quorate/base";
 import { withoutTokenKey } from "../auth-row";
-import { isRowOfMember, type StateView } from "../columns";
+import { isMemberLocalRow, type StateView } from "../columns";
 import { ALL_RECORDS, isRecordKey } from "../lease-rows";
 import { QUOTA_ROWS } from "../quotas/quota-rows";
 import type { RestoredRows, RestoringStore } from "./restoring-store";
@@ -46,7 +46,7 @@ export class ReplacedRows {
       const value = values[index]!;
       // The keys of each lease are attached again at the end of a restore.
       if (column !== "meta" && isRecordKey(key)) setCopy(this.#leases, key, value);
-      if (column === "meta" && !isRowOfMember(column, key))
+      if (column === "meta" && !isMemberLocalRow(column, key))
         setCopy(this.#meta, key, withoutTokenKey(column, key, value));
     }
   }
@@ -71,5 +71,5 @@ export class ReplacedRows {
 
 /** Copies the row, which would otherwise keep its whole chunk in memory. */
 function setCopy(rows: Rows, key: Uint8Array, value: Uint8Array): void {
-  rows.set(binaryString(key), { key: copyOf(key), value: value.length === 0 ? EMPTY_BYTES : copyOf(value) });
+  rows.set(binaryString(key), { key: copyBytes(key), value: value.length === 0 ? EMPTY_BYTES : copyBytes(value) });
 }

@@ -1,7 +1,7 @@
 import { NO_AUTH, type AuthState } from "@quorate/auth";
-import { authInRow, storeAuth } from "../auth-row";
+import { tryDecodeAuthRow, storeAuth } from "../auth-row";
 import type { QuotaDefinition } from "../quotas/quota";
-import { QUOTA_ROWS, quotaInRow } from "../quotas/quota-rows";
+import { QUOTA_ROWS, tryDecodeQuotaRow } from "../quotas/quota-rows";
 import { storeUncounted } from "./restored-quotas";
 import type { RestoredRows, RestoringStore } from "./restoring-store";
 
@@ -19,8 +19,8 @@ export const NO_ACCESS: Access = { auth: NO_AUTH, quotas: [] };
  * @throws {UnsupportedVersionError} A newer build wrote them.
  */
 export function withAccessRows(access: Access, { keys, values }: RestoredRows): Access {
-  const [auth = access.auth] = keys.flatMap((key, index) => authInRow(key, values[index]!) ?? []);
-  const quotas = keys.flatMap((key, index) => quotaInRow(key, values[index]!) ?? []);
+  const [auth = access.auth] = keys.flatMap((key, index) => tryDecodeAuthRow(key, values[index]!) ?? []);
+  const quotas = keys.flatMap((key, index) => tryDecodeQuotaRow(key, values[index]!) ?? []);
   return { auth, quotas: [...access.quotas, ...quotas] };
 }
 

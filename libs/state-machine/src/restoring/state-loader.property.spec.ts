@@ -14,7 +14,7 @@ import { StateFixture } from "../../testing/state-fixture";
 import type { Command, CommittedEntry } from "../types";
 import { countStoredBytesInSteps } from "../stored-bytes";
 import { StateLoader, type LoadedPosition } from "./state-loader";
-import { layoutOf } from "../../../mvcc/testing/old-layouts";
+import { layoutOfFormat } from "../../../mvcc/testing/old-layouts";
 
 /*
  * Random histories. What etcd would keep of them is loaded into an empty store, also after a compaction that ended in the middle. The
@@ -80,12 +80,12 @@ describe("a state that is loaded from an etcd store", () => {
           const { compactRevision } = position;
 
           const store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
-          const loader = new StateLoader({ layout: layoutOf(format, 1) }, { store });
+          const loader = new StateLoader({ layout: layoutOfFormat(format, 1) }, { store });
           const events = [...readEvents(source.view, 0 as Revision)];
           const kept = keptByEtcd(events, compactRevision, done);
           loader.load(kept, { compactRevision, hasGaps: false, progress: "" });
           loader.finish(restOf(source.machine)).seal(0);
-          const machine = new StateMachine({ layout: layoutOf(4, 1) }, { view: store });
+          const machine = new StateMachine({ layout: layoutOfFormat(4, 1) }, { view: store });
           const write = (fill: (batch: ReturnType<typeof store.batch>) => unknown): void => {
             const batch = store.batch();
             fill(batch);
@@ -190,7 +190,7 @@ describe("a state that is loaded in rounds, while etcd writes and compacts", () 
   });
 });
 
-const OPTIONS = { layout: layoutOf(3, 1) };
+const OPTIONS = { layout: layoutOfFormat(3, 1) };
 
 /** Loads what etcd still has behind the loader's revision. A whole round also forgets the keys whose rows etcd has lost, and compacts. */
 function loadRound(

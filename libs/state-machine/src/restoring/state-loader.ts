@@ -1,12 +1,12 @@
 import type { AuthState } from "@quorate/auth";
-import { binaryString, copyOf, EMPTY_BYTES, textOf, utf8 } from "@quorate/base";
+import { binaryString, copyBytes, EMPTY_BYTES, decodeUtf8, utf8 } from "@quorate/base";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
 import {
   type ValueLayout,
   compactEvents,
   forgetKey,
   LoadingSession,
-  versionInLatest,
+  decodeLatestVersion,
   type KeyValue,
   type LoadedChange,
   type Revision,
@@ -19,7 +19,7 @@ import {
   ALL_ATTACHMENTS,
   ATTACHMENT_BYTES,
   attachmentKey,
-  attachmentsOf,
+  attachmentRange,
   encodeRecord,
   idOfRecordKey,
   LEASE_BYTES,
@@ -105,7 +105,7 @@ export class StateLoader<Progress> {
     this.#options = options;
     this.#layout = options.layout ?? LOADED_LAYOUT;
     const text = store.get("meta", LOADING_ROW_KEY);
-    const row = text && (JSON.parse(textOf(text)) as LoadingRow<Progress>);
+    const row = text && (JSON.parse(decodeUtf8(text)) as LoadingRow<Progress>);
     this.#hash = new LoadingHash(row ?? { current: 0, ended: 0 });
     this.#storedBytes = row?.storedBytes ?? 0;
     this.#progress = row?.note;
@@ -187,14 +187,14 @@ export class StateLoader<Progress> {
   versionsOf(keys: readonly Uint8Array[]): (StoredVersion | undefined)[] {
     return this.#store
       .getMany("latest", keys)
-      .map((row, index) => row && versionInLatest(keys[index]!, copyOf(row)));
+      .map((row, index) => row && decodeLatestVersion(keys[index]!, copyBytes(row)));
   }
 
   /** The current versions from the key `from` to before `to`. Large values are not read. */
   *versionsIn(from: Uint8Array, to: Uint8Array | undefined): Generator<StoredVersion> {
     using rows = this.#store.scan("latest", from, to);
     for (let row = rows.next(); row !== undefined; row = rows.next())
-      yield versionInLatest(copyOf(row.key), copyOf(row.value));
+      yield decodeLatestVersion(copyBytes(row.key), copyBytes(row.value));
   }
 
   /** The keys whose current version has this lease. */
@@ -261,7 +261,7 @@ export class StateLoader<Progress> {
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       const id = idOfRecordKey(row.key);
       if (leases.has(id)) {
-        rows.seek(attachmentsOf(id).to);
+        rows.seek(attachmentRange(id).to);
         continue;
       }
       batch.del("lease", row.key);

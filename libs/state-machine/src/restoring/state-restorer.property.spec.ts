@@ -12,7 +12,7 @@ import { StateFixture } from "../../testing/state-fixture";
 import { STATE_COLUMNS, type StateColumn } from "../columns";
 import type { CommittedEntry } from "../types";
 import { StateRestorer } from "./state-restorer";
-import { layoutOf } from "../../../mvcc/testing/old-layouts";
+import { layoutOfFormat } from "../../../mvcc/testing/old-layouts";
 
 /*
  * Random histories of members with different batches and compactions. A full backup of one member and incremental ones of others
@@ -78,7 +78,7 @@ function restore(
   style: string,
 ): MemoryKeyValueStore<StateColumn> {
   const store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
-  const restorer = new StateRestorer({ target, layout: layoutOf(4, INLINE_BYTES) }, { store });
+  const restorer = new StateRestorer({ target, layout: layoutOfFormat(4, INLINE_BYTES) }, { store });
   for (const [at, { view, machine }] of chain.entries()) {
     restorer.begin(at === 0 ? "full" : "incremental");
     const before = chain[Math.max(0, at - (style === "overlapping" ? 2 : 1))]!.machine.position;
@@ -103,7 +103,7 @@ describe("a restored state", () => {
         const first = Math.max(chain.at(-2)?.machine.position.revision ?? 1, compactRevision, 1);
         const target = Math.max(first, revision - back);
         const store = restore(chain, target, style);
-        const machine = new StateMachine({ layout: layoutOf(4, INLINE_BYTES) }, { view: store });
+        const machine = new StateMachine({ layout: layoutOfFormat(4, INLINE_BYTES) }, { view: store });
 
         expect(machine.position).toMatchObject({ revision: target, compactRevision });
         for (let at = Math.max(compactRevision, 1); at <= target; at += 1) {

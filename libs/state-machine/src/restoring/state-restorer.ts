@@ -1,4 +1,4 @@
-import { copyOf, invariant, utf8 } from "@quorate/base";
+import { copyBytes, invariant, utf8 } from "@quorate/base";
 import {
   VALUE_LAYOUT,
   type ValueLayout,
@@ -253,7 +253,7 @@ export class StateRestorer {
 
   #addChanges(key: Uint8Array, row: Uint8Array): void {
     // Copied, because a view would keep the whole chunk in memory.
-    for (const event of decodeEventRow(key, copyOf(row))) {
+    for (const event of decodeEventRow(key, copyBytes(row))) {
       if (event.main <= this.#backupStartRevision || event.main > this.#target) continue;
       const isFull = this.#changes.length >= REPLAY_LIMITS.changes || this.#changedBytes >= REPLAY_LIMITS.bytes;
       if (event.sub === 0 && isFull) this.#replay();
@@ -282,7 +282,7 @@ export class StateRestorer {
   #alarmKeys(): Uint8Array[] {
     const keys: Uint8Array[] = [];
     using rows = this.#store.scan("meta", utf8("alarm"), utf8("alarn"), { keysOnly: true });
-    for (let row = rows.next(); row !== undefined; row = rows.next()) keys.push(copyOf(row.key));
+    for (let row = rows.next(); row !== undefined; row = rows.next()) keys.push(copyBytes(row.key));
     return keys;
   }
 

@@ -20,7 +20,7 @@ const SEVERITIES: Readonly<Record<string, SeverityNumber>> = {
 type LogLine = Attributes & Readonly<Record<"level" | "time" | "message", string>>;
 
 /** Converts a JSON line of the log. Its fields become attributes, and its field `traceparent` the trace context. */
-export function logRecordOf(line: string): LogRecord {
+export function toLogRecord(line: string): LogRecord {
   const { level, time, message, traceparent, ...fields } = JSON.parse(line) as LogLine;
   return {
     timestamp: new Date(Date.parse(time) || Date.now()),

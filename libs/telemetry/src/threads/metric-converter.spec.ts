@@ -10,7 +10,7 @@ describe("MetricConverter", () => {
     registry.observe("gauge", "jobs_sum", "Jobs.", () => -1.5);
     const waits = registry.histogram("wait_seconds", "Waits.", [1, 2], attributes);
     for (const seconds of [0.5, 0.5, 9]) waits.observe(seconds);
-    expect(new MetricConverter(0).convert({ text: registry.text(), at: 1500 })).toMatchObject([
+    expect(new MetricConverter(0).convert({ text: registry.text(), readAt: 1500 })).toMatchObject([
       {
         descriptor: { name: "sent_bytes_total", description: "Sent.", unit: "By" },
         dataPointType: DataPointType.SUM,
@@ -32,7 +32,7 @@ describe("MetricConverter", () => {
     const converter = new MetricConverter(1000);
     const starts = [5, 6, 2, 3].map((value, index) => {
       counter.value = value;
-      return converter.convert({ text: registry.text(), at: (index + 2) * 1000 })[0]!.dataPoints[0]!
+      return converter.convert({ text: registry.text(), readAt: (index + 2) * 1000 })[0]!.dataPoints[0]!
         .startTime[0];
     });
     expect(starts).toEqual([1, 1, 3, 3]);

@@ -12,7 +12,7 @@ import { parseMetricText, type MetricFamily, type Series } from "./metric-text";
 /** The last value of a series, when it was read, and when its counting began. Times are in milliseconds since 1970. */
 interface Reading {
   readonly value: number;
-  readonly at: number;
+  readonly readAt: number;
   readonly countsSince: number;
 }
 
@@ -27,7 +27,7 @@ export class MetricConverter {
   /** @param startedAt The start of the process. */
   constructor(private readonly startedAt: number) {}
 
-  convert({ text, at: readAt }: MetricPage): MetricData[] {
+  convert({ text, readAt }: MetricPage): MetricData[] {
     const families = parseMetricText(text);
     const readings = new Map<string, Reading>();
     for (const { series, type } of families)
@@ -37,8 +37,8 @@ export class MetricConverter {
         const isReset = type !== "gauge" && last !== undefined && value < last.value;
         readings.set(key, {
           value,
-          at: readAt,
-          countsSince: isReset ? last.at : (last?.countsSince ?? this.startedAt),
+          readAt,
+          countsSince: isReset ? last.readAt : (last?.countsSince ?? this.startedAt),
         });
       }
     this.#readings = readings;
@@ -48,7 +48,7 @@ export class MetricConverter {
   #toMetricData({ name, type, help, series }: MetricFamily): MetricData {
     const points = <Value>(valueOf: (entry: Series) => Value): DataPoint<Value>[] =>
       Array.from(series, ([key, entry]) => {
-        const { countsSince: startTime, at: readAt } = this.#readings.get(key)!;
+        const { countsSince: startTime, readAt } = this.#readings.get(key)!;
         return {
           startTime: hrTime(startTime),
           endTime: hrTime(readAt),

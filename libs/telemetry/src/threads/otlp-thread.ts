@@ -11,7 +11,7 @@ import { exportFailureText } from "../exporter-options";
 import type { MetricPage } from "../metric-export";
 import type { BatchedSignal, Collector, OtlpSettings } from "../otlp-settings";
 import { QUORATE_VERSION } from "../version";
-import { logRecordOf } from "./log-record";
+import { toLogRecord } from "./log-record";
 import { MetricConverter } from "./metric-converter";
 
 interface Sender<Item> {
@@ -68,7 +68,7 @@ function logSender({ collector, batching }: BatchedSignal): Sender<string> {
   };
   const batches = new BatchLogRecordProcessor({ exporter, ...batching });
   const logger = new LoggerProvider({ resource, processors: [batches] }).getLogger(SCOPE.name, SCOPE.version);
-  return { send: (line) => logger.emit(logRecordOf(line)), flush: () => batches.forceFlush() };
+  return { send: (line) => logger.emit(toLogRecord(line)), flush: () => batches.forceFlush() };
 }
 
 /** Sends one snapshot at a time. Only the newest snapshot is queued, because its cumulative counters include those of the older ones. */

@@ -1,4 +1,4 @@
-import { textOf, utf8, type ByteSource, type Clock, type Timer } from "@quorate/base";
+import { decodeUtf8, utf8, type ByteSource, type Clock, type Timer } from "@quorate/base";
 import type { BrokerLink } from "../broker-link";
 import { PartPace } from "../part-pace";
 import { FRAGMENT_HEADER } from "./fragment";
@@ -35,7 +35,7 @@ export interface DeferredParts {
 }
 
 /** @param payload Must not change any more. */
-export function partsOf(payload: ByteSource, partBytes: number): DeferredParts {
+export function splitIntoParts(payload: ByteSource, partBytes: number): DeferredParts {
   return {
     readPart: (start, send) => {
       if (start >= 0 && start < payload.length) send(payload.subarray(start, start + partBytes));
@@ -66,7 +66,7 @@ export class ResponsePartServer {
     const { parts, inbox } = this.options;
     if (reply === undefined || inboxOf(reply) !== inbox) return;
     this.#restartExpiryTimer();
-    parts.readPart(Number(textOf(from)), (part) => this.link.send(reply, part, undefined, undefined));
+    parts.readPart(Number(decodeUtf8(from)), (part) => this.link.send(reply, part, undefined, undefined));
   };
 
   close(): void {

@@ -89,7 +89,7 @@ export class Fragmenter {
 }
 
 /** Returns the id of the client that has sent the part. The id of a message is its client's `idPrefix`, a dash and a number. */
-export function fragmenterOf({ id }: Fragment): string {
+export function fragmentSenderId({ id }: Fragment): string {
   return id.slice(0, id.lastIndexOf("-"));
 }
 

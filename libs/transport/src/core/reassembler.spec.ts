@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import { decodeFragment, encodeFragment, Fragmenter, type FragmentPart } from "./fragment";
-import { Reassembler, type RequestInParts } from "./reassembler";
+import { Reassembler, type PartialRequest } from "./reassembler";
 import type { InboundMessage } from "../transport";
 
 function start(options = { timeoutMs: 1000, messageBytesMax: 10_000, bytesMax: 10_000 }) {
@@ -116,7 +116,7 @@ describe("fragments", () => {
 
   it("of a request count in its room until it is complete, late or refused", () => {
     const time = new VirtualTime();
-    const [held, refused] = [new Set<RequestInParts>(), [] as string[]];
+    const [held, refused] = [new Set<PartialRequest>(), [] as string[]];
     const room = { hold: held.add.bind(held), release: held.delete.bind(held) };
     const reassembler = new Reassembler(
       { timeoutMs: 1000, messageBytesMax: 1000, bytesMax: 1000 },

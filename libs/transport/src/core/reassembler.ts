@@ -1,6 +1,6 @@
 import { crc32, type Clock, DeadlineTimer, type Instant } from "@quorate/base";
-import { headerBytesOf } from "../headers";
-import { FRAGMENT_HEADER, fragmenterOf, type Fragment } from "./fragment";
+import { encodedHeaderSize } from "../headers";
+import { FRAGMENT_HEADER, fragmentSenderId, type Fragment } from "./fragment";
 import type { Headers, InboundMessage } from "../transport";
 
 export interface ReassemblerOptions {
@@ -13,7 +13,7 @@ export interface ReassemblerOptions {
 }
 
 /** A request of which only some parts have arrived. */
-export interface RequestInParts {
+export interface PartialRequest {
   /** The id of the request's sender. */
   readonly host: string;
   /** Drops the parts, and refuses the request. */
@@ -23,8 +23,8 @@ export interface RequestInParts {
 /** The memory budget that fragmented requests share with the other incomplete requests of a process. */
 export interface RequestRoom {
   /** Counts `addedBytes` that have just arrived, which makes `bytes` in all. It may give up this request, or others. */
-  hold(request: RequestInParts, bytes: number, addedBytes: number): void;
-  release(request: RequestInParts): void;
+  hold(request: PartialRequest, bytes: number, addedBytes: number): void;
+  release(request: PartialRequest): void;
 }
 
 export interface ReassemblerDependencies {
@@ -43,7 +43,7 @@ interface Sender {
 }
 
 /** A message with missing parts. */
-class IncompleteMessage implements RequestInParts {
+class IncompleteMessage implements PartialRequest {
   readonly host: string;
   /** The memory that the message really uses. The rest of `payload` takes no memory until it is written. */
   arrivedBytes = OVERHEAD_BYTES;
@@ -62,7 +62,7 @@ class IncompleteMessage implements RequestInParts {
     readonly room: RequestRoom | undefined,
     readonly giveUp: () => void,
   ) {
-    this.host = fragmenterOf(first);
+    this.host = fragmentSenderId(first);
     this.payload = new Uint8Array(first.bytes);
     this.#hasPart = new Uint8Array(first.total);
     this.#missingParts = first.total;
@@ -144,7 +144,7 @@ export class Reassembler {
       // Each part restarts the timeout, because a large message may take long on a slow connection.
       incomplete.deadline = this.dependencies.clock.now() + this.options.timeoutMs;
       this.#deadlines.setBy(incomplete.deadline);
-      const addedBytes = message.payload.length + headerBytesOf(message.headers);
+      const addedBytes = message.payload.length + encodedHeaderSize(message.headers);
       if (budget !== undefined) {
         incomplete.arrivedBytes += addedBytes;
         budget.hold(incomplete, incomplete.arrivedBytes, addedBytes);

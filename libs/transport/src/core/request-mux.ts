@@ -1,4 +1,4 @@
-import { copyOf, type Clock, type Scheduler, DeadlineTimer, type Instant, type Parcel } from "@quorate/base";
+import { copyBytes, type Clock, type Scheduler, DeadlineTimer, type Instant, type Parcel } from "@quorate/base";
 import type { BrokerLink, LinkMessage } from "../broker-link";
 import { MessageTooLargeError } from "../errors";
 import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
@@ -74,7 +74,7 @@ export class RequestMux {
       return;
     }
     // Copied, because the other parts are sent later and the caller may reuse its buffer.
-    const parts = isUnfragmented ? NO_PARTS : fragmenter.split(copyOf(payload), true);
+    const parts = isUnfragmented ? NO_PARTS : fragmenter.split(copyBytes(payload), true);
     const token = this.#nextToken;
     this.#expectResponse(token, subject, options, callback, isUnfragmented ? parts : parts.slice(1));
     const first = parts[0];

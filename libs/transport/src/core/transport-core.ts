@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, type ByteSource, type Clock, type Parcel, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkReceiver, LinkServiceHandle } from "../broker-link";
-import { headerBytesOf, NO_ROOM, serviceErrorHeaders } from "../headers";
+import { encodedHeaderSize, NO_ROOM, serviceErrorHeaders } from "../headers";
 import { inboxOf, isRequestReplySubject, isSendable } from "../subject";
 import type {
   AnswerStream,
@@ -18,7 +18,7 @@ import type {
   TransportStatus,
 } from "../transport";
 import { encodeFragment, FRAGMENT_HEADER, Fragmenter, type FragmentPart } from "./fragment";
-import { deferredResponseHeaders, ResponsePartServer, partsOf, type DeferredParts } from "./answer-part-server";
+import { deferredResponseHeaders, ResponsePartServer, splitIntoParts, type DeferredParts } from "./answer-part-server";
 import { InstanceSubjects } from "./instance-subjects";
 import { PacedResponses, type Sending } from "./paced-answers";
 import { Reassembler, type RequestRoom } from "./reassembler";
@@ -186,7 +186,7 @@ export class TransportCore implements Transport {
   }
 
   #fitsInOneMessage({ length }: ByteSource, { headers }: PublishOptions): boolean {
-    return length + headerBytesOf(headers) <= (this.wholeBytesMax ?? Infinity);
+    return length + encodedHeaderSize(headers) <= (this.wholeBytesMax ?? Infinity);
   }
 
   publishStream(subject: string, stream: AnswerStream, options: Pick<PublishOptions, "headers">): boolean {
@@ -200,7 +200,7 @@ export class TransportCore implements Transport {
   }
 
   #publishDeferred(subject: string, payload: ByteSource, options: PublishOptions | undefined): boolean {
-    const parts = partsOf(payload, this.#fragmenter.options.fragmentBytes);
+    const parts = splitIntoParts(payload, this.#fragmenter.options.fragmentBytes);
     return this.#announce(subject, { scope: this.#nextScope("s"), parts, bytes: payload.length }, options);
   }
 

@@ -1,4 +1,4 @@
-import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
+import { seededPrng, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import type { LinkMessage } from "../broker-link";
 import { LentBuffer } from "../../testing/lane";
 import { MemoryNetwork } from "../../testing/memory-network";
@@ -32,7 +32,7 @@ class TestProcess {
     this.node = this.network.connect("node");
     this.gateway = this.network.connect("gateway");
     this.node.subscribe("own.x", ({ payload, reply, headers }) => {
-      this.heard.push(textOf(payload));
+      this.heard.push(decodeUtf8(payload));
       if (reply !== undefined) this.node.publish(reply, payload, headers && { headers });
     });
   }
@@ -40,7 +40,7 @@ class TestProcess {
   ask(text: string): string {
     const results: string[] = [];
     this.gateway.request("own.x", utf8(text), { timeoutMs: 50 }, (result) =>
-      results.push(result.kind === "answer" ? textOf(result.payload) : result.kind),
+      results.push(result.kind === "answer" ? decodeUtf8(result.payload) : result.kind),
     );
     this.time.advance(200);
     expect(results).toHaveLength(1);
@@ -152,7 +152,7 @@ describe("DirectLink", () => {
       );
     const direct = directOf("receiver");
     const heard: string[] = [];
-    network.connect("receiver", direct).subscribe("own", ({ payload }) => void heard.push(textOf(payload)));
+    network.connect("receiver", direct).subscribe("own", ({ payload }) => void heard.push(decodeUtf8(payload)));
     const sender = network.connect("sender", directOf("sender"));
     const send = (text: string): void => {
       sender.publish("own", utf8(text));

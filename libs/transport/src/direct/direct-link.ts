@@ -1,4 +1,4 @@
-import { textOf, utf8, type Clock } from "@quorate/base";
+import { decodeUtf8, utf8, type Clock } from "@quorate/base";
 import { type BrokerLink, type LinkMessage, type LinkReceiver, LinkLayer } from "../broker-link";
 import { inboxOf } from "../subject";
 import type { Headers, Subscription, TransportStatus } from "../transport";
@@ -11,7 +11,7 @@ import {
   HELLO_HEADER,
   readHello,
   isProof,
-  proofOf,
+  createProof,
   type DirectHello,
   type Offer,
 } from "./greeting";
@@ -224,7 +224,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     const { subject, payload } = message;
     if (!subject.endsWith("DIRECT")) return this.#receivePrivate(message);
     if (subject === `${this.inbox}.${CHALLENGE_SUFFIX}`) {
-      const [secret = "", inbox = ""] = textOf(payload).split(" ");
+      const [secret = "", inbox = ""] = decodeUtf8(payload).split(" ");
       return this.#sessions.get(inbox)?.showOwner(secret);
     }
     const offer = decodeOffer(payload);
@@ -327,5 +327,5 @@ export class DirectLink extends LinkLayer implements BrokerLink {
 }
 
 function sendAcceptance(session: DirectSession, { wanted: acceptedOffer }: SubjectRoute): void {
-  if (acceptedOffer !== undefined) session.take(acceptedOffer.id, proofOf(acceptedOffer.key, "take"));
+  if (acceptedOffer !== undefined) session.take(acceptedOffer.id, createProof(acceptedOffer.key, "take"));
 }

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, textOf, utf8, type Clock } from "@quorate/base";
+import { EMPTY_BYTES, decodeUtf8, utf8, type Clock } from "@quorate/base";
 import type { LinkMessage, LinkReceiver } from "../broker-link";
 import type { Headers } from "../transport";
 import { BrokerProbes } from "./broker-probes";
@@ -174,7 +174,7 @@ export class DirectSession {
     const isOpen = subject.startsWith(this.#partPrefix) || subject.startsWith(this.#inboxPrefix);
     const isAllowed = subject.startsWith(this.#responsePrefix) ? this.subjects.size > 0 : isOpen;
     if (isAllowed) return this.dependencies.receivePrivate(message);
-    const [first = "", proof = ""] = textOf(message.payload).split(" ");
+    const [first = "", proof = ""] = decodeUtf8(message.payload).split(" ");
     if (subject === ACCEPT_OFFER) this.dependencies.takes(first, proof);
     else if (subject === CONFIRM_ACCEPTANCE) this.dependencies.taken(first, proof);
     else if (subject === CHALLENGE_RESPONSE) {

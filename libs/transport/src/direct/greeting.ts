@@ -1,5 +1,5 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import type { Headers } from "../transport";
 import { ADDRESSES_MAX } from "./peer-channels";
 
@@ -56,7 +56,7 @@ export function encodeOffer(offer: Offer): Uint8Array {
 export function decodeOffer(payload: Uint8Array): Offer | undefined {
   let offer: Partial<Record<keyof Offer, unknown>> | null;
   try {
-    offer = JSON.parse(textOf(payload)) as typeof offer;
+    offer = JSON.parse(decodeUtf8(payload)) as typeof offer;
   } catch {
     return undefined;
   }
@@ -75,12 +75,12 @@ export function channelKey(helloSecret: string, offerSecret: string): Uint8Array
 }
 
 /** Returns an HMAC that proves knowledge of `key` without revealing it. Each side and step must have a `text` of its own. */
-export function proofOf(key: Uint8Array, text: string): string {
+export function createProof(key: Uint8Array, text: string): string {
   return createHmac("sha256", key).update(text).digest("base64url");
 }
 
 export function isProof(proof: string, key: Uint8Array, text: string): boolean {
   const actual = Buffer.from(proof);
-  const expected = Buffer.from(proofOf(key, text));
+  const expected = Buffer.from(createProof(key, text));
   return actual.length === expected.length && timingSafeEqual(actual, expected);
 }

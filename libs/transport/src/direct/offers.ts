@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { LinkReceiver } from "../broker-link";
-import { channelKey, isProof, proofOf, type DirectHello, type Offer } from "./greeting";
+import { channelKey, isProof, createProof, type DirectHello, type Offer } from "./greeting";
 import type { PeerChannel, PeerChannels } from "./peer-channels";
 import type { DirectSession } from "./direct-session";
 
@@ -75,7 +75,7 @@ export class Offers {
     if (offer?.inbox !== session.peer || !isProof(proof, offer.key, "take")) return;
     this.#end(id);
     session.grant(offer.subject, offer.receive);
-    session.confirm(id, proofOf(offer.key, "taken"));
+    session.confirm(id, createProof(offer.key, "taken"));
   }
 
   endAll(): void {

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
+import { EMPTY_BYTES, seededPrng, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { MemoryNetwork } from "../../testing/memory-network";
 import { isEcho } from "../core/fragment";
 import { newProbe } from "../core/instance-subjects";
@@ -24,7 +24,7 @@ function build(names = ["a", "b"]) {
     const subscription = transport.subscribe(
       SUBJECT,
       ({ reply, payload }) => {
-        server.received.push(textOf(payload).slice(0, 10));
+        server.received.push(decodeUtf8(payload).slice(0, 10));
         time.setTimer(server.delayMs, () => void transport.publish(reply!, utf8(name)));
       },
       { queue: "group", instance },
@@ -50,7 +50,7 @@ function build(names = ["a", "b"]) {
         expect(call.result).toBe("open");
         call.result =
           result.kind === "answer"
-            ? textOf(result.payload)
+            ? decodeUtf8(result.payload)
             : result.kind === "no-answer"
               ? result.why
               : result.kind;
@@ -290,7 +290,7 @@ describe("an instance subject", () => {
     const ask = (subject: string, headers?: Record<string, string>) => {
       let told = "no answer";
       client.request(subject, EMPTY_BYTES, { timeoutMs: 10, headers }, (result) => {
-        if (result.kind === "answer") told = result.headers?.["Quorate-Instance"] ?? textOf(result.payload);
+        if (result.kind === "answer") told = result.headers?.["Quorate-Instance"] ?? decodeUtf8(result.payload);
       });
       time.advance(10);
       return told;

@@ -1,5 +1,5 @@
 import { PassThrough } from "node:stream";
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import type { Headers } from "../transport";
 import { FRAME_BYTES_MAX, FrameError, FrameReader } from "./frame-reader";
 import { FrameWriter } from "./frame-writer";
@@ -23,7 +23,7 @@ function written(messages: readonly Message[]): Promise<Buffer> {
 function read(parts: Iterable<Buffer>): Message[] {
   const messages: Message[] = [];
   const reader = new FrameReader(({ subject, payload, reply, headers }) =>
-    messages.push({ subject, payload: textOf(payload), reply, headers }),
+    messages.push({ subject, payload: decodeUtf8(payload), reply, headers }),
   );
   for (const part of parts) reader.read(part);
   return messages;

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import type { Socket } from "node:net";
-import { isProof, proofOf } from "../direct/greeting";
+import { isProof, createProof } from "../direct/greeting";
 import type { ChannelSecret } from "../direct/peer-channels";
 
 const NONCE_BYTES = 24;
@@ -17,7 +17,7 @@ export async function dialPlainHandshake(socket: Socket, { id, key }: ChannelSec
   socket.write(`${id} ${ownNonce}\n`);
   const [peerNonce = "", proof = ""] = (await readLine(socket)).split(" ");
   if (!isProof(proof, key, `accepts ${ownNonce} ${peerNonce}`)) return false;
-  socket.write(`${proofOf(key, `dials ${ownNonce} ${peerNonce}`)}\n`);
+  socket.write(`${createProof(key, `dials ${ownNonce} ${peerNonce}`)}\n`);
   return true;
 }
 
@@ -35,7 +35,7 @@ export async function acceptPlainHandshake(
   const key = keyOf(id);
   if (key === undefined) return undefined;
   const ownNonce = randomBytes(NONCE_BYTES).toString("base64url");
-  socket.write(`${ownNonce} ${proofOf(key, `accepts ${peerNonce} ${ownNonce}`)}\n`);
+  socket.write(`${ownNonce} ${createProof(key, `accepts ${peerNonce} ${ownNonce}`)}\n`);
   return isProof(await readLine(socket), key, `dials ${peerNonce} ${ownNonce}`) ? id : undefined;
 }
 

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { connect } from "node:net";
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import type { ChannelSecret, PeerChannel } from "../direct/peer-channels";
 import { TcpChannels } from "./tcp-channels";
 
@@ -66,7 +66,7 @@ describe.each([
     const all = new Promise<void>((resolve) =>
       near.attach(
         ({ subject, payload }) => {
-          heard.push(`${subject} ${textOf(payload)}`);
+          heard.push(`${subject} ${decodeUtf8(payload)}`);
           if (heard.length === 100) resolve();
         },
         () => undefined,

@@ -1,6 +1,6 @@
 // Reads and writes keys. A key is a string here, percent-encoded by `keyText`. In etcd's JSON, bytes are base64, numbers are strings, and zeros are left out.
-import { keyOfText, keyText } from "@quorate/inspection";
-import { bytesOfLatin1, latin1Of } from "../values/latin1";
+import { parseKeyText, keyText } from "@quorate/inspection";
+import { latin1ToBytes, bytesToLatin1 } from "../values/latin1";
 import { call, OUT_OF_RANGE, RefusedError } from "./requests";
 
 /** A version of a key, or its deletion. */
@@ -18,11 +18,11 @@ export interface Version {
 export type KeyValueJson = Partial<Record<"key" | "value" | "mod_revision" | "version" | "lease", string>>;
 
 export function encodedKey(key: string): string {
-  return base64Of(keyOfText(key));
+  return toBase64(parseKeyText(key));
 }
 
 export function decodedKey(base64: string): string {
-  return keyText(bytesOfLatin1(atob(base64)));
+  return keyText(latin1ToBytes(atob(base64)));
 }
 
 /**
@@ -37,7 +37,7 @@ export async function readKey(
 ): Promise<{ readonly found: Version | undefined; readonly revision: number }> {
   type RangeJson = { header: { revision: string }; kvs?: [KeyValueJson] };
   const { header, kvs } = await call<RangeJson>("kv/range", { key: encodedKey(key), revision: atRevision }, { signal });
-  return { found: kvs && versionOf(kvs[0], false), revision: Number(header.revision) };
+  return { found: kvs && toKeyVersion(kvs[0], false), revision: Number(header.revision) };
 }
 
 /** Returns the key at a past revision; "unknown" if the store doesn't have that revision. */
@@ -93,30 +93,30 @@ export async function changeKey(
   const change =
     value === undefined
       ? { request_delete_range: { key } }
-      : { request_put: { key, value: base64Of(value), ignore_lease: exists } };
+      : { request_put: { key, value: toBase64(value), ignore_lease: exists } };
   const request = { compare: [compare], success: [change], failure: [{ request_range: { key } }] };
   type TxnJson = { succeeded?: true; responses: [{ response_range?: { kvs?: [KeyValueJson] } }] };
   const { succeeded, responses } = await call<TxnJson>("kv/txn", request, { needsLeader: true });
   if (succeeded === true) return;
   const current = responses[0].response_range?.kvs?.[0];
   const currentValue = current && (current.value ?? "");
-  const newValue = value && base64Of(value);
+  const newValue = value && toBase64(value);
   if (currentValue !== newValue) throw new Error("it has been changed since you saw it");
 }
 
-export function versionOf(
+export function toKeyVersion(
   { key = "", value = "", mod_revision, version, lease }: KeyValueJson,
   isDeletion: boolean,
 ): Version {
   return {
     key: decodedKey(key),
     revision: Number(mod_revision),
-    value: isDeletion ? undefined : bytesOfLatin1(atob(value)),
+    value: isDeletion ? undefined : latin1ToBytes(atob(value)),
     version: Number(version ?? 0),
     lease,
   };
 }
 
-export function base64Of(bytes: Uint8Array): string {
-  return btoa(latin1Of(bytes));
+export function toBase64(bytes: Uint8Array): string {
+  return btoa(bytesToLatin1(bytes));
 }

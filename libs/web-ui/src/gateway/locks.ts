@@ -1,5 +1,5 @@
 // Finds locks and elections by searching. Each consists only of keys `NAME/LEASE`, with the lease id in hexadecimal, and no member keeps a list of them.
-import { bytesOfLatin1 } from "../values/latin1";
+import { latin1ToBytes } from "../values/latin1";
 import { contenderName } from "../values/contenders";
 import { coveredParts, isCovered, NO_END, prefixRange, type KeyRange } from "../values/key-ranges";
 import { readLease, readLeaseIds } from "./cluster";
@@ -44,7 +44,7 @@ interface RangeJson {
 
 /** Finds the names of locks and elections. It is polled, so in a large store it limits its scans and caches their result. */
 export class LockSearch {
-  #cachedResult: { readonly found: Search; readonly at: number } | undefined;
+  #cachedResult: { readonly found: Search; readonly searchedAt: number } | undefined;
   #leaseResult: Search | undefined;
 
   constructor(
@@ -53,7 +53,7 @@ export class LockSearch {
   ) {}
 
   async run(signal: AbortSignal): Promise<Search> {
-    if (this.#cachedResult && performance.now() - this.#cachedResult.at < LARGE_SEARCH_EVERY_MS) return this.#cachedResult.found;
+    if (this.#cachedResult && performance.now() - this.#cachedResult.searchedAt < LARGE_SEARCH_EVERY_MS) return this.#cachedResult.found;
     const keyResult = await searchKeys(this.prefix, this.rights.readable, signal);
     // A long list of leases is read only once. Without a leader, leases can't be read at all.
     if (!keyResult.isComplete && this.rights.readsAll && this.#leaseResult?.isComplete !== false)
@@ -62,7 +62,7 @@ export class LockSearch {
     const names = [...allNames].filter((name) => `${name}/`.startsWith(this.prefix)).sort();
     const isComplete = (keyResult.isComplete || this.#leaseResult?.isComplete === true) && names.length <= QUEUES_MAX;
     const result = { names: names.slice(0, QUEUES_MAX), isComplete };
-    this.#cachedResult = keyResult.isComplete ? undefined : { found: result, at: performance.now() };
+    this.#cachedResult = keyResult.isComplete ? undefined : { found: result, searchedAt: performance.now() };
     return result;
   }
 }
@@ -124,7 +124,7 @@ export async function readQueues(
     const contenders = kvs.map(({ key, value = "", lease = "0", create_revision }) => ({
       key: decodedKey(key),
       lease: BigInt.asUintN(64, BigInt(lease)).toString(16),
-      value: bytesOfLatin1(atob(value)),
+      value: latin1ToBytes(atob(value)),
       createRevision: Number(create_revision),
     }));
     if (kvs.length > 0) queues.push({ name, contenders, length: Number(count) });

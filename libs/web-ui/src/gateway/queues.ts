@@ -1,4 +1,4 @@
-import { keyOfText } from "@quorate/inspection";
+import { parseKeyText } from "@quorate/inspection";
 import { jsonQueueStore, QueueJobs, QueueLayout } from "@quorate/queue";
 import { call } from "./requests";
 
@@ -8,7 +8,7 @@ import { call } from "./requests";
  * @param name The queue's name, percent-encoded by `keyText`.
  */
 export function queueNamed(name: string, signal?: AbortSignal): QueueJobs {
-  const layout = new QueueLayout(new TextDecoder("utf-8", { ignoreBOM: true }).decode(keyOfText(name)));
+  const layout = new QueueLayout(new TextDecoder("utf-8", { ignoreBOM: true }).decode(parseKeyText(name)));
   const store = jsonQueueStore((request) =>
     call("kv/txn", request, { needsLeader: true, ...(signal && { signal }) }),
   );

@@ -29,7 +29,7 @@ export class RefusedError extends Error {
   }
 
   /** Reads the `cancel_reason` of a watch. */
-  static ofReason(reason: string): RefusedError {
+  static fromCancelReason(reason: string): RefusedError {
     const [, name = "", message = reason] = /^rpc error: code = (\w+) desc = (.*)$/s.exec(reason) ?? [];
     return new RefusedError(message, CODES_BY_NAME[name] ?? UNKNOWN);
   }
@@ -75,7 +75,7 @@ export const session = {
   },
 
   /** True after a login without a leader. Its token allows reading only the members' health. */
-  get isOnlyForHealth(): boolean {
+  get isHealthOnly(): boolean {
     return sessionStorage.getItem("token")?.startsWith("health.") === true;
   },
 
@@ -182,7 +182,7 @@ async function post(path: string, request: object, options: CallOptions): Promis
     response.headers.get("Quorate-Outcome") === "unknown",
   );
   // A health-only token is refused nearly everywhere although it is valid. So only a refused overview proves that it has expired.
-  const provesExpiry = !session.isOnlyForHealth || path === "inspection/overview";
+  const provesExpiry = !session.isHealthOnly || path === "inspection/overview";
   if (refusal.needsLogin && provesExpiry && token === sessionStorage.getItem("token"))
     session.needsLogin.set(true);
   throw refusal;

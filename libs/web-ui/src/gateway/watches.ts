@@ -1,12 +1,12 @@
 // Sources that follow changes by a watch. Each keeps the revision to resume from in its value, so a failure loses no event.
 import { afterPrefix } from "@quorate/base";
-import { keyOfText } from "@quorate/inspection";
+import { parseKeyText } from "@quorate/inspection";
 import {
-  base64Of,
+  toBase64,
   earlierVersions,
   readKey,
   readRevision,
-  versionOf,
+  toKeyVersion,
   type KeyValueJson,
   type Version,
 } from "./keys";
@@ -164,10 +164,10 @@ async function* watch(
   { compactRevision }: Pick<WatchPosition, "compactRevision">,
   signal: AbortSignal,
 ): AsyncGenerator<{ readonly events: readonly KeyEvent[]; readonly position: WatchPosition }, void> {
-  const key = keyOfText(request.key);
+  const key = parseKeyText(request.key);
   const create_request = {
-    key: base64Of(key.length === 0 ? ZERO : key),
-    range_end: request.isPrefix === true ? base64Of(afterPrefix(key) ?? ZERO) : "",
+    key: toBase64(key.length === 0 ? ZERO : key),
+    range_end: request.isPrefix === true ? toBase64(afterPrefix(key) ?? ZERO) : "",
     start_revision: request.from,
     filters: request.onlyDeletes === true ? ["NOPUT"] : [],
     prev_kv: request.withPrevious === true,
@@ -188,8 +188,8 @@ async function* watch(
     lastResponse = response;
     if (response.canceled === true) break;
     const events = (response.events ?? []).map(({ type, kv, prev_kv }) => ({
-      ...versionOf(kv, type === "DELETE"),
-      previous: prev_kv && versionOf(prev_kv, false).value,
+      ...toKeyVersion(kv, type === "DELETE"),
+      previous: prev_kv && toKeyVersion(prev_kv, false).value,
     }));
     const newest = events.at(-1);
     if (newest !== undefined)
@@ -204,7 +204,7 @@ async function* watch(
   if (lastResponse.compact_revision === undefined)
     throw lastResponse.cancel_reason === undefined
       ? new NoResponseError("has ended the watch")
-      : RefusedError.ofReason(lastResponse.cancel_reason);
+      : RefusedError.fromCancelReason(lastResponse.cancel_reason);
   const from = Number(lastResponse.compact_revision);
   yield* watch({ ...request, from }, { compactRevision: from }, signal);
 }

@@ -57,7 +57,7 @@ export function Chart({ title, times, lines, scale, events, chosen: selectedTime
   return (
     <Card title={title} aside={scale.isLogarithmic && "log scale"}>
       <p class="legend">
-        <Values lines={lines} at={last - first} />
+        <Values lines={lines} index={last - first} />
       </p>
       <div
         class="chart"
@@ -84,7 +84,7 @@ export function Chart({ title, times, lines, scale, events, chosen: selectedTime
               time - first < last - time ? { left: `${x + 12}px` } : { right: `calc(100% - ${x - 12}px)` }
             }
           >
-            <b>{clockText(1000 * time)}</b> <Values lines={lines} at={time - first} />
+            <b>{clockText(1000 * time)}</b> <Values lines={lines} index={time - first} />
             {nearbyEvents.map(({ text, level }) => (
               <p class={level}>{text}</p>
             ))}
@@ -95,7 +95,7 @@ export function Chart({ title, times, lines, scale, events, chosen: selectedTime
   );
 }
 
-function Values({ lines, at: index }: { readonly lines: readonly Line[]; readonly at: number }): VNode {
+function Values({ lines, index }: { readonly lines: readonly Line[]; readonly index: number }): VNode {
   return (
     <>
       {lines.map((line) => (

@@ -1,7 +1,7 @@
-import { outcomesOf, percentileMs, type ClusterEvent, type Second } from "@quorate/inspection";
+import { countOutcomes, percentileMs, type ClusterEvent, type Second } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { logarithmicScale, scaleFor } from "../values/chart-scale";
+import { logarithmicScale, chooseScale } from "../values/chart-scale";
 import { Chart, type Line } from "./chart";
 
 /** How many of the newest seconds are left out, because some gateways have not reported them yet. */
@@ -33,8 +33,8 @@ export function Charts({
     values: ages.map((age) => (byAge.has(age) ? valueOf(byAge.get(age)!) : idleValue)),
   });
   const requests = [
-    line("reads", "--blue", 0, (second) => outcomesOf(second).reads),
-    line("writes", "--violet", 0, (second) => outcomesOf(second).writes),
+    line("reads", "--blue", 0, (second) => countOutcomes(second).reads),
+    line("writes", "--violet", 0, (second) => countOutcomes(second).writes),
     line("failed", "--error", 0, ({ failed }) => failed),
   ];
   const latencies = [
@@ -49,7 +49,7 @@ export function Charts({
       <Chart
         title="Requests per second"
         lines={requests}
-        scale={scaleFor(requests.map(({ values }) => values))}
+        scale={chooseScale(requests.map(({ values }) => values))}
         {...shared}
       />
       <Chart

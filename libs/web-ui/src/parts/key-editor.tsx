@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { changeKey, type Version } from "../gateway/keys";
 import type { KeyHistory } from "../gateway/watches";
-import { plainTextOf } from "../values/plain-text";
+import { decodePlainText } from "../values/plain-text";
 import { useWrite } from "../writing";
 import { submitted } from "./controls";
 import { WriteButton, WriteFailure } from "./loaded";
@@ -39,7 +39,7 @@ export function KeyEditor({
   const remove = (): void => {
     if (confirm(`Delete ${keyLabel(name)}?`)) change(current, undefined);
   };
-  const text = current?.value ? plainTextOf(current.value) : "";
+  const text = current?.value ? decodePlainText(current.value) : "";
   // A text field would silently drop carriage returns.
   const isEditable = text !== undefined && !text.includes("\r") && !isHidden;
   const deleted = current ? undefined : versions.find(({ value }) => value !== undefined);

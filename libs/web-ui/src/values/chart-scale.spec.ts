@@ -1,4 +1,4 @@
-import { scaleFor } from "./chart-scale";
+import { chooseScale } from "./chart-scale";
 
 describe("the scale of a chart", () => {
   it.each([
@@ -11,11 +11,11 @@ describe("the scale of a chart", () => {
       [0, 50, 100, 150],
     ],
   ])("is linear for %j", (values, ticks) => {
-    expect(scaleFor([values])).toMatchObject({ isLogarithmic: false, ticks });
+    expect(chooseScale([values])).toMatchObject({ isLogarithmic: false, ticks });
   });
 
   it("leaves the usual load a quarter of the height beside a burst of a thousand times as much", () => {
-    const { heightOf, ticks } = scaleFor([
+    const { heightOf, ticks } = chooseScale([
       [20, 22, 18, 20, 21],
       [0, 0, 20_000, 0, 0],
     ]);

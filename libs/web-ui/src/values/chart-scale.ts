@@ -14,7 +14,7 @@ const BURST_FACTOR = 6;
  *
  * @param lines The values of each line, with `null` for a gap.
  */
-export function scaleFor(lines: readonly (readonly (number | null)[])[]): ChartScale {
+export function chooseScale(lines: readonly (readonly (number | null)[])[]): ChartScale {
   const maxima = (lines[0] ?? [])
     .map((_, index) => lines.reduce((top, line) => Math.max(top, line[index] ?? 0), 0))
     .filter((top) => top > 0)

@@ -1,6 +1,6 @@
 import { afterPrefix } from "@quorate/base";
-import { keyOfText, keyText } from "@quorate/inspection";
-import { bytesOfLatin1, latin1Of } from "./latin1";
+import { parseKeyText, keyText } from "@quorate/inspection";
+import { latin1ToBytes, bytesToLatin1 } from "./latin1";
 
 /** A half-open range of keys. They are binary strings, with one character for each byte, which compare as the bytes do. */
 export interface KeyRange {
@@ -37,9 +37,9 @@ export function isCovered(requested: KeyRange, allowed: readonly KeyRange[]): bo
  * @param prefix As `keyText` spells it.
  */
 export function prefixRange(prefix: string): KeyRange {
-  const start = keyOfText(prefix);
+  const start = parseKeyText(prefix);
   const end = afterPrefix(start);
-  return { start: latin1Of(start) || "\0", end: end === undefined ? NO_END : latin1Of(end) };
+  return { start: bytesToLatin1(start) || "\0", end: end === undefined ? NO_END : bytesToLatin1(end) };
 }
 
 /**
@@ -48,7 +48,7 @@ export function prefixRange(prefix: string): KeyRange {
  * @param key As `keyText` spells it.
  */
 export function keyRange(key: string): KeyRange {
-  const start = latin1Of(keyOfText(key));
+  const start = bytesToLatin1(parseKeyText(key));
   return { start, end: `${start}\0` };
 }
 
@@ -64,9 +64,9 @@ export function namedRanges(ranges: readonly KeyRange[]): NamedRange[] {
   return [...unique.values()]
     .sort((a, b) => (a.start < b.start ? -1 : 1))
     .map(({ start, end }) => {
-      const name = keyText(bytesOfLatin1(start));
+      const name = keyText(latin1ToBytes(start));
       if (end === keyRange(name).end) return { kind: "key", name };
       if (end === prefixRange(name).end) return { kind: "prefix", name };
-      return { kind: "range", name, end: end === NO_END ? undefined : keyText(bytesOfLatin1(end)) };
+      return { kind: "range", name, end: end === NO_END ? undefined : keyText(latin1ToBytes(end)) };
     });
 }

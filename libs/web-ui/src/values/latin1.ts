@@ -1,10 +1,10 @@
 /** Returns a string with one character for each byte. It uses no `Buffer`, which browsers lack. */
-export function latin1Of(bytes: Uint8Array): string {
+export function bytesToLatin1(bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes) text += String.fromCharCode(byte);
   return text;
 }
 
-export function bytesOfLatin1(text: string): Uint8Array {
+export function latin1ToBytes(text: string): Uint8Array {
   return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }

@@ -99,7 +99,7 @@ export function parseRoute(hash: string): ViewRoute {
 }
 
 /** Returns the choice that a query parameter names, or else the first one. */
-export function chosenOf<Choice extends string>(
+export function choiceOrFirst<Choice extends string>(
   choices: readonly Choice[],
   text: string | undefined,
 ): Choice {

@@ -1,6 +1,6 @@
 import { shortened, sizeText } from "@quorate/inspection";
 import { describeObject } from "@quorate/kubernetes";
-import { plainTextOf } from "./plain-text";
+import { decodePlainText } from "./plain-text";
 
 export interface ReadableValue {
   /** What the value is, such as "JSON" or "Pod default/web (v1)". */
@@ -35,7 +35,7 @@ export function readableValue(value: Uint8Array, { key, ...options }: ValueConte
     const { title, text, hasHidden } = described;
     return { ...defaults, title, text, hasHidden, copyText: text || undefined };
   }
-  const text = described ? undefined : plainTextOf(value);
+  const text = described ? undefined : decodePlainText(value);
   if (text === undefined) {
     const cutBytes = Math.max(0, value.length - DUMP_BYTES_MAX);
     return {
@@ -56,7 +56,7 @@ export function readableValue(value: Uint8Array, { key, ...options }: ValueConte
 /** Returns a short preview of a value: the name of a Kubernetes object, the beginning of a short text, or else the size. */
 export function previewOf(key: string, value: Uint8Array): string {
   if (value.length > PREVIEW_BYTES_MAX) return sizeText(value.length);
-  return shortened(describeObject(key, value)?.title ?? plainTextOf(value) ?? sizeText(value.length), 60);
+  return shortened(describeObject(key, value)?.title ?? decodePlainText(value) ?? sizeText(value.length), 60);
 }
 
 function isJson(text: string): boolean {

@@ -1,12 +1,12 @@
 import {
   downSince,
   numberText,
-  problemsOf,
+  findProblems,
   roundTripsText,
-  sitesOf,
+  groupBySite,
   sizeText,
   siteMembersText,
-  witnessOf,
+  summarizeWitness,
   witnessText,
   type ClusterEvent,
   type MemberOverview,
@@ -42,9 +42,9 @@ export function ClusterView({ overview }: { readonly overview: Overview }): VNod
   const timeline = useEvents();
   const events = timeline.value ?? [];
   const { members, details, time } = overview;
-  const problems = problemsOf(overview);
-  const sites = sitesOf(members);
-  const witness = witnessOf(members);
+  const problems = findProblems(overview);
+  const sites = groupBySite(members);
+  const witness = summarizeWitness(members);
   return (
     <>
       {problems.length > 0 && (

@@ -24,7 +24,7 @@ import { adjustTo, goTo, useRoute } from "../place";
 import { quoteKeyForShell } from "../values/commands";
 import { comparisonLines } from "../values/comparison-lines";
 import { prefixRange } from "../values/key-ranges";
-import { chosenOf, linkTo } from "../values/place-text";
+import { choiceOrFirst, linkTo } from "../values/place-text";
 
 const PERIODS_MS = { "10m": 600_000, "1h": 3_600_000, "24h": 86_400_000, all: Infinity };
 const PERIODS = Object.keys(PERIODS_MS) as (keyof typeof PERIODS_MS)[];
@@ -33,7 +33,7 @@ const PERIODS = Object.keys(PERIODS_MS) as (keyof typeof PERIODS_MS)[];
 export function KubernetesView(): VNode {
   const route = useRoute();
   const { namespace, prefix = REGISTRY_PREFIX, noise = false } = route;
-  const since = chosenOf(PERIODS, route.since);
+  const since = choiceOrFirst(PERIODS, route.since);
   const search = submitted((field) =>
     goTo({ view: "kubernetes", namespace: field("namespace").trim(), prefix: field("prefix"), since, noise }),
   );

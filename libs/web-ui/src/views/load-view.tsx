@@ -15,13 +15,13 @@ import { Choice, Toggle } from "../parts/controls";
 import { useEvents } from "../parts/events";
 import { Card, Table } from "../parts/layout";
 import { adjustTo, useRoute } from "../place";
-import { chosenOf } from "../values/place-text";
+import { choiceOrFirst } from "../values/place-text";
 
 const RANKING_ROWS = 8;
 
 export function LoadView({ overview: { details, time } }: { readonly overview: Overview }): VNode {
   const route = useRoute();
-  const sortBy = chosenOf(LOAD_ORDERS, route.order);
+  const sortBy = choiceOrFirst(LOAD_ORDERS, route.order);
   const rows = Math.min(route.rows ?? RANKING_ROWS, ROWS_MAX);
   const events = useEvents().value ?? [];
   if (details === undefined) return <p>Only users with the role root may see the load.</p>;

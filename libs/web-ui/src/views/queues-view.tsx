@@ -20,7 +20,7 @@ import { Loaded, WriteButton, WriteFailure } from "../parts/loaded";
 import { Time } from "../parts/times";
 import { goTo, useRoute } from "../place";
 import { prefixRange } from "../values/key-ranges";
-import { chosenOf, linkTo, pageStarts } from "../values/place-text";
+import { choiceOrFirst, linkTo, pageStarts } from "../values/place-text";
 import { previewOf } from "../values/readable-value";
 import { useWrite } from "../writing";
 
@@ -82,7 +82,7 @@ function AllQueues({ queues }: { readonly queues: readonly QueueFacts[] }): VNod
 
 function Queue({ name, isEditing }: { readonly name: string; readonly isEditing: boolean }): VNode {
   const route = useRoute();
-  const state = chosenOf(JOB_STATES, route.state);
+  const state = choiceOrFirst(JOB_STATES, route.state);
   const after = pageStarts(route, JOB_LIST).at(-1);
   const summary = useLive(
     polled((signal) => queueNamed(name, signal).summary(), { everyMs: POLL_MS }),

@@ -29,7 +29,7 @@ import { Loaded } from "../parts/loaded";
 import { adjustTo, useRoute } from "../place";
 import { backupLines } from "../values/backup-lines";
 import { prefixRange } from "../values/key-ranges";
-import { chosenOf, linkTo } from "../values/place-text";
+import { choiceOrFirst, linkTo } from "../values/place-text";
 
 /** The sizes of prefixes are polled rarely, because measuring them costs a member more than any other request of the web UI. */
 const PREFIXES_POLL_MS = 60_000;
@@ -45,7 +45,7 @@ const SORT_ORDERS = Object.keys(USAGE_ORDERS) as SortOrder[];
 export function StorageView({ overview }: { readonly overview: Overview }): VNode {
   const route = useRoute();
   const { prefix = "" } = route;
-  const order = chosenOf(SORT_ORDERS, route.order);
+  const order = choiceOrFirst(SORT_ORDERS, route.order);
   return (
     <>
       <div class="columns">
@@ -185,14 +185,14 @@ function prefixCells(row: UsageRow, totalBytes: number): ComponentChildren[] {
 interface OldestLeases {
   readonly leases: readonly Lease[];
   /** The result of the last listing of all leases. */
-  readonly listed: { readonly count: number; readonly oldest: readonly string[]; readonly at: number };
+  readonly listed: { readonly count: number; readonly oldest: readonly string[]; readonly listedAt: number };
 }
 
 async function readOldestLeases(signal: AbortSignal, last: OldestLeases | undefined): Promise<OldestLeases> {
   let listing = last?.listed;
-  if (!listing || listing.count <= FEW_LEASES_MAX || Date.now() - listing.at >= MANY_LEASES_POLL_MS) {
+  if (!listing || listing.count <= FEW_LEASES_MAX || Date.now() - listing.listedAt >= MANY_LEASES_POLL_MS) {
     const ids = await readLeaseIds(signal);
-    listing = { count: ids.length, oldest: ids.slice(0, LEASES_MAX), at: Date.now() };
+    listing = { count: ids.length, oldest: ids.slice(0, LEASES_MAX), listedAt: Date.now() };
   }
   const leases = await Promise.all(listing.oldest.map((id) => readLease(id, true, signal)));
   return { listed: listing, leases: leases.filter(({ leftSeconds }) => leftSeconds >= 0) };

@@ -6,7 +6,7 @@ import { Events, useEvents } from "../parts/events";
 import { Card } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
 import { adjustTo, goTo, useRoute } from "../place";
-import { chosenOf } from "../values/place-text";
+import { choiceOrFirst } from "../values/place-text";
 
 const EVENTS_PER_PAGE = 100;
 
@@ -25,7 +25,7 @@ const FILTERS: Readonly<Record<string, (event: ClusterEvent) => boolean>> = {
 export function TimelineView(): VNode {
   const route = useRoute();
   const { rows = EVENTS_PER_PAGE } = route;
-  const filter = chosenOf(Object.keys(FILTERS), route.show);
+  const filter = choiceOrFirst(Object.keys(FILTERS), route.show);
   return (
     <Card title="Timeline">
       <Choice

@@ -1,7 +1,7 @@
 import { assertNever } from "@quorate/base";
 import type { Access, AuthCommand, Caller, KeyPermission } from "@quorate/auth";
 import type { LeaseId } from "@quorate/lease";
-import { authpb, counterOf, DecodeError, decodeMessage, quorate, signedId, wireId } from "@quorate/protocol";
+import { authpb, toSafeCounter, DecodeError, decodeMessage, quorate, signedId, wireId } from "@quorate/protocol";
 
 const wire = quorate.internal.v1;
 const { READ, WRITE, READWRITE } = authpb.Permission.Type;
@@ -26,9 +26,9 @@ export function wireCaller({ user, revision, since }: Caller): quorate.internal.
 }
 
 /** @throws {DecodeError} */
-export function callerOf(message: quorate.internal.v1.Caller.$Properties): Caller {
-  const revision = counterOf(message.revision, "revision");
-  const since = counterOf(message.since, "since");
+export function callerFromWire(message: quorate.internal.v1.Caller.$Properties): Caller {
+  const revision = toSafeCounter(message.revision, "revision");
+  const since = toSafeCounter(message.since, "since");
   return { user: message.user ?? "", revision: revision || undefined, since: since || undefined };
 }
 
@@ -74,12 +74,12 @@ export function decodeAuthCommand(bytes: Uint8Array): AuthCommand {
     return {
       action: "role-grant-permission",
       name: name ?? "",
-      permission: perm ? permissionOf(perm) : undefined,
+      permission: perm ? permissionFromWire(perm) : undefined,
     };
   }
   if (message.roleRevokePermission) {
     const { role, key, rangeEnd } = message.roleRevokePermission;
-    return { action: "role-revoke-permission", name: role ?? "", range: rangeOf(key, rangeEnd) };
+    return { action: "role-revoke-permission", name: role ?? "", range: keyRangeFromWire(key, rangeEnd) };
   }
   throw new DecodeError("AuthCommand", "its kind is not known", { unknownKind: true });
 }
@@ -131,14 +131,14 @@ export function wirePermission({ access, key, rangeEnd }: KeyPermission): authpb
  *
  * @throws {DecodeError}
  */
-export function permissionOf({ permType, key, rangeEnd }: authpb.Permission.$Properties): KeyPermission {
+export function permissionFromWire({ permType, key, rangeEnd }: authpb.Permission.$Properties): KeyPermission {
   const access = ACCESS.get(permType ?? READ);
   if (access === undefined) throw new DecodeError("Permission", `its type ${permType} is not known`);
-  return { access, ...rangeOf(key, rangeEnd) };
+  return { access, ...keyRangeFromWire(key, rangeEnd) };
 }
 
 /** Converts a key range. As in etcd, an empty range end means one key. */
-export function rangeOf(
+export function keyRangeFromWire(
   key: Uint8Array | null | undefined,
   rangeEnd: Uint8Array | null | undefined,
 ): Pick<KeyPermission, "key" | "rangeEnd"> {

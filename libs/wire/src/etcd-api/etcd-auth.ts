@@ -1,7 +1,7 @@
-import { authOf, type AuthState, type Role, type User } from "@quorate/auth";
-import { compareBytes, readUint64, textOf, utf8, writeUint64 } from "@quorate/base";
+import { createAuthState, type AuthState, type Role, type User } from "@quorate/auth";
+import { compareBytes, readUint64, decodeUtf8, utf8, writeUint64 } from "@quorate/base";
 import { authpb, decodeMessage } from "@quorate/protocol";
-import { permissionOf, wirePermission } from "./auth";
+import { permissionFromWire, wirePermission } from "./auth";
 
 interface EtcdRow {
   readonly key: Uint8Array;
@@ -40,14 +40,14 @@ export function encodeEtcdAuth({ isEnabled, revision, users, roles }: AuthState)
  * @throws {DecodeError}
  */
 export function decodeEtcdAuth(rows: EtcdAuthRows, tokenKey: string): AuthState {
-  const auth = new Map(rows.auth.map(({ key, value }) => [textOf(key), value]));
-  const isEnabled = auth.get(textOf(ENABLED))?.[0] === 1;
-  const revisionRow = auth.get(textOf(REVISION));
+  const auth = new Map(rows.auth.map(({ key, value }) => [decodeUtf8(key), value]));
+  const isEnabled = auth.get(decodeUtf8(ENABLED))?.[0] === 1;
+  const revisionRow = auth.get(decodeUtf8(REVISION));
   const revision = Math.max(
     FIRST_REVISION,
     revisionRow?.length === 8 ? readUint64(revisionRow, 0) : FIRST_REVISION,
   );
-  return authOf(
+  return createAuthState(
     { isEnabled, revision, tokenKey: isEnabled ? tokenKey : "" },
     rows.users.map(({ value }) => decodeUser(value, revision)),
     rows.roles.map(({ value }) => decodeRole(value)),
@@ -74,8 +74,8 @@ function encodeRoleRow({ name, permissions }: Role): EtcdRow {
 function decodeUser(bytes: Uint8Array, since: number): User {
   const { name, password, roles, options } = decodeMessage("User", authpb.User, bytes);
   return {
-    name: textOf(name),
-    passwordHash: textOf(password),
+    name: decodeUtf8(name),
+    passwordHash: decodeUtf8(password),
     noPassword: options?.noPassword ?? false,
     roles: [...roles],
     since,
@@ -84,7 +84,7 @@ function decodeUser(bytes: Uint8Array, since: number): User {
 
 function decodeRole(bytes: Uint8Array): Role {
   const { name, keyPermission } = decodeMessage("Role", authpb.Role, bytes);
-  return { name: textOf(name), permissions: keyPermission.map(permissionOf) };
+  return { name: decodeUtf8(name), permissions: keyPermission.map(permissionFromWire) };
 }
 
 function sortedByKey(rows: readonly EtcdRow[]): readonly EtcdRow[] {

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "@quorate/base";
-import { quotaRefusalInText } from "@quorate/protocol";
+import { parseLegacyQuotaError } from "@quorate/protocol";
 import { quotaErrorText } from "./quota-texts";
 
 describe("quotaRefusalInText", () => {
@@ -9,7 +9,7 @@ describe("quotaRefusalInText", () => {
         ? { prefix: EMPTY_BYTES, user: 'ä"' }
         : { prefix: Uint8Array.of(0, 34, 92, 255), user: "" };
     const text = quotaErrorText({ code: "quota-exceeded", ...subject, name, limit: 10, use: 9, added: 2 });
-    const { prefix, ...rest } = quotaRefusalInText(text)!;
+    const { prefix, ...rest } = parseLegacyQuotaError(text)!;
     expect([[...prefix], rest]).toEqual([
       [...subject.prefix],
       { user: subject.user, name, limit: 10, use: 9 },
@@ -17,6 +17,6 @@ describe("quotaRefusalInText", () => {
   });
 
   it("takes no other error for one", () => {
-    expect(quotaRefusalInText("etcdserver: mvcc: database space exceeded")).toBeUndefined();
+    expect(parseLegacyQuotaError("etcdserver: mvcc: database space exceeded")).toBeUndefined();
   });
 });

@@ -18,14 +18,14 @@ export function encodeQuotaCommand(command: QuotaCommand): Uint8Array {
 /** @throws {DecodeError} */
 export function decodeQuotaCommand(bytes: Uint8Array): QuotaCommand {
   const { set, remove, count } = decodeMessage("QuotaCommand", quorate.internal.v1.QuotaCommand, bytes);
-  if (set) return { action: "set", ...quotaDefinitionOf(set) };
-  if (remove) return { action: "remove", ...quotaDefinitionOf(remove) };
+  if (set) return { action: "set", ...quotaDefinitionFromWire(set) };
+  if (remove) return { action: "remove", ...quotaDefinitionFromWire(remove) };
   if (count === true) return { action: "count" };
   throw new DecodeError("QuotaCommand", "its kind is not known", { unknownKind: true });
 }
 
 /** Reads a Quota, or a request that changes one. The prefix is a view into the message. */
-export function quotaDefinitionOf(message: quorate.api.v1.QuotaSetRequest.$Properties): QuotaDefinition {
+export function quotaDefinitionFromWire(message: quorate.api.v1.QuotaSetRequest.$Properties): QuotaDefinition {
   const limits: { [name in QuotaLimitName]?: number } = {};
   for (const name of QUOTA_LIMIT_NAMES) {
     const limit = message.limits?.[name];

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import type { KeyValue, LeaseId, Revision } from "@quorate/mvcc";
-import { encodeChunkHead, etcdserverpb, isLongRange, rangePageOf } from "@quorate/protocol";
+import { encodeChunkHead, etcdserverpb, isLongRange, splitRangeResponse } from "@quorate/protocol";
 import { ResponseEncoder } from "./etcd-responses";
 
 function keyValue(key: string): KeyValue {
@@ -21,18 +21,18 @@ function response(keys: readonly string[], more: boolean, count: number): Uint8A
 
 describe("rangePageOf", () => {
   it("finds the keys and the other fields of the response", () => {
-    const page = rangePageOf(response(["a", "b", "c"], true, 12));
+    const page = splitRangeResponse(response(["a", "b", "c"], true, 12));
     expect(page).toMatchObject({ keys: 3, more: true, count: 12, revision: 9 });
   });
 
   it("accepts a response without keys", () => {
-    const page = rangePageOf(response([], false, 0));
+    const page = splitRangeResponse(response([], false, 0));
     expect(page).toMatchObject({ keys: 0, more: false, count: 0, revision: 9 });
     expect(page.kvs).toHaveLength(0);
   });
 
   it("refuses bytes that aren't a range response", () => {
-    expect(() => rangePageOf(Uint8Array.of(0x12, 0xff))).toThrow("Cannot decode RangeResponse");
+    expect(() => splitRangeResponse(Uint8Array.of(0x12, 0xff))).toThrow("Cannot decode RangeResponse");
   });
 });
 
@@ -40,8 +40,8 @@ describe("encodeChunkHead", () => {
   it("creates chunks that merge to the original response", () => {
     const whole = response(["a", "b", "c"], true, 12);
     const [first, last] = [
-      rangePageOf(response(["a", "b"], true, 12)),
-      rangePageOf(response(["c"], true, 0)),
+      splitRangeResponse(response(["a", "b"], true, 12)),
+      splitRangeResponse(response(["c"], true, 0)),
     ];
     const chunks = [
       Buffer.concat([encodeChunkHead(first.kvs.length), first.kvs]),

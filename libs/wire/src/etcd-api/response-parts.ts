@@ -227,12 +227,12 @@ function* splitIntoChunks<Item>(
 export function writeKeyValue(writer: PartWriter, field: number, kv: KeyValue): void {
   const isPacked = kv instanceof PackedKeyValue;
   writer.begin(field, keyValueSize(kv));
-  if (isPacked) writer.bytesIn(1, kv.memory, kv.keyStart, kv.keyLength);
+  if (isPacked) writer.bytesSlice(1, kv.memory, kv.keyStart, kv.keyLength);
   else if (kv.key.length > 0) writer.bytes(1, kv.key);
   writer.number(2, kv.createRevision);
   writer.number(3, kv.modRevision);
   writer.number(4, kv.version);
-  if (isPacked) writer.bytesIn(5, kv.memory, kv.valueStart, kv.valueLength);
+  if (isPacked) writer.bytesSlice(5, kv.memory, kv.valueStart, kv.valueLength);
   else if (kv.value.length > 0) writer.bytes(5, kv.value);
   writer.lease(6, kv.lease);
 }

@@ -1,7 +1,7 @@
 import { binaryString, EMPTY_BYTES } from "@quorate/base";
 import type { Event, KeyRange, KeyValue, Revision } from "@quorate/mvcc";
 import {
-  authStampOf,
+  decodeAuthStamp,
   DecodeError,
   decodeMessage,
   encodeRevisionTraces,
@@ -12,7 +12,7 @@ import {
   quorate,
   repeatedSize,
   revisionOf,
-  revisionTracesOf,
+  revisionTracesFromWire,
   saturatingNumber,
   unsignedId,
   wireId,
@@ -21,7 +21,7 @@ import {
 } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { EventPosition, WatchEvent } from "@quorate/watch";
-import { knownMember, termOf } from "../raft-numbers";
+import { knownMember, termFromWire } from "../raft-numbers";
 import { keyValueSize, writeKeyValue } from "../etcd-api/response-parts";
 
 const wire = quorate.internal.v1;
@@ -163,13 +163,13 @@ export function decodeFeedBatch(bytes: Uint8Array): FeedBatchMessage {
     prevRevision: revisionOf(message.prevRevision),
     revision: revisionOf(message.revision),
     compactRevision: saturatingNumber(message.compactRevision) as Revision,
-    term: termOf(message.term),
+    term: termFromWire(message.term),
     events: message.events.map(watchEventFromWire),
     bare: message.bare,
     ...(message.changedPrefixes.length > 0 && { changedPrefixes: message.changedPrefixes }),
     ...(message.withoutPrev && { withoutPrevious: true }),
-    ...(message.traces.length > 0 && { traces: revisionTracesOf(message.traces) }),
-    ...authStampOf(message),
+    ...(message.traces.length > 0 && { traces: revisionTracesFromWire(message.traces) }),
+    ...decodeAuthStamp(message),
   };
 }
 
@@ -220,14 +220,14 @@ export function decodeFeedPosition(bytes: Uint8Array): FeedPosition {
   return {
     clusterId: unsignedId(message.clusterId),
     memberId: unsignedId(message.memberId) as MemberId,
-    term: termOf(message.term),
+    term: termFromWire(message.term),
     leader: knownMember(message.leader),
     revision: revisionOf(message.revision),
     compactRevision: saturatingNumber(message.compactRevision) as Revision,
     isAuthEnabled: message.authEnabled,
     atOwnSubject: message.ownSubject,
     leaderLostAfterMs: message.leaderLostAfterMs,
-    ...authStampOf(message),
+    ...decodeAuthStamp(message),
   };
 }
 
@@ -311,7 +311,7 @@ export function decodeHistoryResponse(bytes: Uint8Array): HistoryResponse {
     events: message.events.map(watchEventFromWire),
     skipped: message.skipped,
     ...(users.length > 0 ? { users } : {}),
-    ...authStampOf(message),
+    ...decodeAuthStamp(message),
     ...(message.unconfirmed ? { isUnconfirmed: true } : {}),
   };
 }

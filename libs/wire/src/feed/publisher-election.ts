@@ -1,5 +1,5 @@
 import type { Revision } from "@quorate/mvcc";
-import { counterOf, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
+import { toSafeCounter, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
 import type { SourceId } from "@quorate/watch";
 
 const wire = quorate.internal.v1;
@@ -38,7 +38,7 @@ export function decodePublisherElectionRequest(bytes: Uint8Array): PublisherElec
   return {
     holds,
     source: unsignedId(source) as SourceId,
-    published: counterOf(published, "published") as Revision,
+    published: toSafeCounter(published, "published") as Revision,
   };
 }
 
@@ -50,5 +50,5 @@ export function encodePublisherElectionResponse({ holder, published }: Publisher
 export function decodePublisherElectionResponse(bytes: Uint8Array): PublisherElectionResponse {
   const { holder, published } = decodeMessage("PublisherElectionAnswer", wire.PublisherElectionAnswer, bytes);
   const id = unsignedId(holder) as SourceId;
-  return { holder: id === 0n ? undefined : id, published: counterOf(published, "published") as Revision };
+  return { holder: id === 0n ? undefined : id, published: toSafeCounter(published, "published") as Revision };
 }

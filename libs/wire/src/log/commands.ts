@@ -3,7 +3,7 @@ import type { Caller } from "@quorate/auth";
 import { decodeAlarmQuery, decodeAlarmRequest, DecodeError, decodeMessage, quorate } from "@quorate/protocol";
 import type { Command, ReadCommand } from "@quorate/state-machine";
 import { decodeApplyReport } from "./integrity-note";
-import { callerOf, decodeAuthCommand, decodeLeaseAccess, encodeCaller } from "../etcd-api/auth";
+import { callerFromWire, decodeAuthCommand, decodeLeaseAccess, encodeCaller } from "../etcd-api/auth";
 import {
   decodeCompactRequest,
   decodeDeleteRangeRequest,
@@ -117,7 +117,7 @@ export function decodeCommandBatch(payload: Uint8Array): Command[] {
 export function decodeRawCommandBatch(payload: Uint8Array): RawCommand[] {
   return decodeMessage("CommandBatch", RawCommandBatch, payload).commands.map((message) => {
     const raw = rawCommand(message);
-    return message.caller ? { ...raw, caller: callerOf(message.caller) } : raw;
+    return message.caller ? { ...raw, caller: callerFromWire(message.caller) } : raw;
   });
 }
 

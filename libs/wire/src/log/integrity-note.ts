@@ -1,4 +1,4 @@
-import { counterOf, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
+import { toSafeCounter, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
 import type { ApplyReport } from "@quorate/state-machine";
 
 /** A hash of the applied state. If two members have different hashes at the same index, their data have diverged. */
@@ -49,10 +49,10 @@ export function encodeIntegrityMessage(message: IntegrityMessage): WireIntegrity
 /** Reads the integrity message from a Raft envelope. Returns `undefined` if it has none. */
 export function decodeIntegrityMessage(wire: WireIntegrityFields): IntegrityMessage | undefined {
   const { effects, receiverDamaged: receiverCorrupt, senderDamaged: senderCorrupt, applyReport } = wire;
-  const effectsWanted = counterOf(wire.effectsWanted, "index");
+  const effectsWanted = toSafeCounter(wire.effectsWanted, "index");
   if (!effects && effectsWanted === 0 && !receiverCorrupt && !senderCorrupt && !applyReport) return undefined;
   return {
-    ...(effects ? { effects: { index: counterOf(effects.index, "index"), hash: effects.hash ?? 0 } } : {}),
+    ...(effects ? { effects: { index: toSafeCounter(effects.index, "index"), hash: effects.hash ?? 0 } } : {}),
     ...(effectsWanted > 0 ? { effectsWanted } : {}),
     ...(receiverCorrupt ? { receiverCorrupt: corruptionFromWire(receiverCorrupt) } : {}),
     ...(senderCorrupt ? { senderCorrupt: corruptionFromWire(senderCorrupt) } : {}),
@@ -81,7 +81,7 @@ function applyReportToWire({ memberId, failing, ...otherFields }: ApplyReport): 
 
 function applyReportFromWire(report: WireReport): ApplyReport {
   return {
-    index: counterOf(report.index, "index"),
+    index: toSafeCounter(report.index, "index"),
     memberId: unsignedId(report.memberId ?? 0),
     attempt: report.attempt ?? 0,
     failing: report.failing ?? [],

@@ -1,5 +1,5 @@
 import type { LeaseId } from "@quorate/lease";
-import { counterOf, decodeMessage, quorate, signedId, wireId } from "@quorate/protocol";
+import { toSafeCounter, decodeMessage, quorate, signedId, wireId } from "@quorate/protocol";
 import type { LeaseCheckpointRequest, LeaseExpireRequest } from "@quorate/state-machine";
 
 // Lease commands that the leader itself puts into the log.
@@ -15,8 +15,8 @@ export function decodeLeaseExpire(bytes: Uint8Array): LeaseExpireRequest {
   const message = decodeMessage("LeaseExpire", LeaseExpire, bytes);
   return {
     id: signedId(message.lease) as LeaseId,
-    sequence: counterOf(message.sequence, "sequence"),
-    term: counterOf(message.term, "term"),
+    sequence: toSafeCounter(message.sequence, "sequence"),
+    term: toSafeCounter(message.term, "term"),
   };
 }
 
@@ -35,11 +35,11 @@ export function encodeLeaseCheckpoint({ term, checkpoints }: LeaseCheckpointRequ
 export function decodeLeaseCheckpoint(bytes: Uint8Array): LeaseCheckpointRequest {
   const message = decodeMessage("LeaseCheckpoints", LeaseCheckpoints, bytes);
   return {
-    term: counterOf(message.term, "term"),
+    term: toSafeCounter(message.term, "term"),
     checkpoints: message.checkpoints.map(({ lease, sequence, remainingSeconds }) => ({
       id: signedId(lease ?? 0) as LeaseId,
-      sequence: counterOf(sequence, "sequence"),
-      remainingSeconds: counterOf(remainingSeconds, "remaining_seconds"),
+      sequence: toSafeCounter(sequence, "sequence"),
+      remainingSeconds: toSafeCounter(remainingSeconds, "remaining_seconds"),
     })),
   };
 }

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "@quorate/base";
-import { counterOf, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
+import { toSafeCounter, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
 
 const { ReadResponse } = quorate.internal.v1;
 
@@ -49,5 +49,5 @@ export function encodeResponsePart({ totalBytes, content }: ResponsePart): Uint8
 export function decodeResponsePart(bytes: Uint8Array): ResponsePart | undefined {
   const { part } = decodeMessage("ReadResponse", ReadResponse, bytes);
   if (!part) return undefined;
-  return { totalBytes: counterOf(part.totalBytes, "total_bytes"), content: part.content ?? EMPTY_BYTES };
+  return { totalBytes: toSafeCounter(part.totalBytes, "total_bytes"), content: part.content ?? EMPTY_BYTES };
 }

@@ -13,7 +13,7 @@ export function backlogHeaders(client: string): Headers {
   return { [BACKLOG_HEADER]: escaped };
 }
 
-export function backlogOf(headers: Headers | undefined): string | undefined {
+export function readBacklogClient(headers: Headers | undefined): string | undefined {
   return headers?.[BACKLOG_HEADER];
 }
 
@@ -21,7 +21,7 @@ export function batchCostHeaders(cost: number): Headers {
   return { [BATCH_COST_HEADER]: String(Math.ceil(cost)) };
 }
 
-export function batchCostOf(headers: Headers | undefined): number | undefined {
+export function readBatchCost(headers: Headers | undefined): number | undefined {
   const cost = Number(headers?.[BATCH_COST_HEADER]);
   return cost > 0 ? cost : undefined;
 }

@@ -1,6 +1,6 @@
 import type { RangeTooLargeError } from "@quorate/mvcc";
 import type { StateError } from "@quorate/state-machine";
-import { quorate, quotaDetails, quotaRefusalOf, type QuotaRefusal } from "@quorate/protocol";
+import { quorate, quotaDetails, parseQuotaDetails, type QuotaRefusal } from "@quorate/protocol";
 import { quotaErrorText } from "../etcd-api/quota-texts";
 
 const { Code } = quorate.internal.v1.Failure;
@@ -77,7 +77,7 @@ export function failureFromWire(wire: quorate.internal.v1.Failure.$Properties): 
   if (code === undefined)
     return { code: "internal", detail: `unknown failure code ${wire.code}: ${wire.detail ?? ""}` };
   const detail = wire.detail ?? "";
-  const quota = quotaRefusalOf(wire.quota ?? undefined);
+  const quota = parseQuotaDetails(wire.quota ?? undefined);
   return { code, detail, ...(wire.isVoided === true && { isVoided: true }), ...(quota && { quota }) };
 }
 

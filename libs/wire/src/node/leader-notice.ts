@@ -1,10 +1,10 @@
 import { parseSideState, SIDE_STATE_NAMES, type SideReport, type Surroundings } from "@quorate/lifecycle";
 import type { Ancestor, Lineage, Origin } from "@quorate/lineage";
-import { counterOf, decodeMessage, quorate, revisionOf, unsignedId, wireId } from "@quorate/protocol";
+import { toSafeCounter, decodeMessage, quorate, revisionOf, unsignedId, wireId } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
-import { knownMember, termOf } from "../raft-numbers";
+import { knownMember, termFromWire } from "../raft-numbers";
 import type { Room } from "./room";
-import { memberOf, wireMember, type NodeMember } from "./node-status";
+import { memberFromWire, wireMember, type NodeMember } from "./node-status";
 
 const wire = quorate.internal.v1;
 
@@ -53,9 +53,9 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
   const sideReport = message.claim && sideReportFromWire(message.claim);
   return {
     sender: unsignedId(message.sender) as MemberId,
-    term: termOf(message.term),
+    term: termFromWire(message.term),
     leader: knownMember(message.leader),
-    member: message.member ? memberOf(message.member) : undefined,
+    member: message.member ? memberFromWire(message.member) : undefined,
     ...(message.room && { room: storeCapacityFromWire(message.room) }),
     ...(message.isFullOfLeases && { isFullOfLeases: true }),
     leaderLostAfterMs: message.leaderLostAfterMs,
@@ -81,7 +81,7 @@ function lineageFromWire({ lineage, outlived, restoredIndex, origin }: quorate.i
     ...current!,
     ancestors,
     ...(successors.length > 0 && { outlived: successors }),
-    ...(restoredIndex != null && { restoredIndex: counterOf(restoredIndex, "restored_index") }),
+    ...(restoredIndex != null && { restoredIndex: toSafeCounter(restoredIndex, "restored_index") }),
     ...(origin && { origin: originFromWire(origin) }),
   };
 }
@@ -113,7 +113,7 @@ function originFromWire({
   return {
     clusterId: unsignedId(clusterId ?? 0),
     ...(mark ? { mark } : {}),
-    index: counterOf(index ?? 0, "index"),
+    index: toSafeCounter(index ?? 0, "index"),
     revision: revisionOf(revision ?? 0),
     ...(rollbacks != null && { rollbacks }),
     ...(hasJumped === true && { hasJumped }),
@@ -138,7 +138,7 @@ function sideReportFromWire({
 }: quorate.internal.v1.Claim.$Properties): SideReport | undefined {
   const state = parseSideState(kind);
   const ids = { from: unsignedId(from ?? 0), about: unsignedId(about ?? 0) };
-  return state && { state, ...ids, orderedAt: counterOf(orderedAt ?? 0, "ordered_at") };
+  return state && { state, ...ids, orderedAt: toSafeCounter(orderedAt ?? 0, "ordered_at") };
 }
 
 function identityToWire({
@@ -168,11 +168,11 @@ function identityToWire({
 
 function identityFromWire(clusterIdentity: quorate.internal.v1.ClusterIdentity.$Properties): Ancestor {
   const { clusterId, mark, forkTerm, forkIndex, forkRevision } = clusterIdentity;
-  const replacedAt = counterOf(clusterIdentity.replacedAt ?? 0, "replaced_at");
-  const nextRevision = counterOf(clusterIdentity.nextRevision ?? 0, "next_revision");
+  const replacedAt = toSafeCounter(clusterIdentity.replacedAt ?? 0, "replaced_at");
+  const nextRevision = toSafeCounter(clusterIdentity.nextRevision ?? 0, "next_revision");
   const fork = {
-    term: termOf(forkTerm),
-    index: counterOf(forkIndex, "index"),
+    term: termFromWire(forkTerm),
+    index: toSafeCounter(forkIndex, "index"),
     revision: revisionOf(forkRevision ?? 0),
   };
   return {
@@ -196,12 +196,12 @@ function rivalFromWire({
 
 function storeCapacityFromWire(room: quorate.internal.v1.Room.$Properties): Room {
   return {
-    revision: counterOf(room.revision ?? 0, "revision"),
-    quotaBytes: counterOf(room.quotaBytes ?? 0, "quota_bytes"),
-    freeBytes: counterOf(room.freeBytes ?? 0, "free_bytes"),
-    historyBytes: counterOf(room.historyBytes ?? 0, "history_bytes"),
-    keptMs: counterOf(room.keptMs ?? 0, "kept_ms"),
-    waitMs: counterOf(room.waitMs ?? 0, "wait_ms"),
+    revision: toSafeCounter(room.revision ?? 0, "revision"),
+    quotaBytes: toSafeCounter(room.quotaBytes ?? 0, "quota_bytes"),
+    freeBytes: toSafeCounter(room.freeBytes ?? 0, "free_bytes"),
+    historyBytes: toSafeCounter(room.historyBytes ?? 0, "history_bytes"),
+    keptMs: toSafeCounter(room.keptMs ?? 0, "kept_ms"),
+    waitMs: toSafeCounter(room.waitMs ?? 0, "wait_ms"),
   };
 }
 

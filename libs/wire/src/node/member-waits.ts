@@ -14,7 +14,7 @@ export function waitHeaders(waits: MemberWaits): Headers {
   return { [WAITS_HEADER]: MEMBER_STEPS.map((step) => Math.round(waits[step] ?? 0)).join() };
 }
 
-export function memberWaitsOf(headers: Headers | undefined): MemberWaits {
+export function readMemberWaits(headers: Headers | undefined): MemberWaits {
   const numbers = headers?.[WAITS_HEADER]?.split(",").map(Number) ?? [];
   const waits = MEMBER_STEPS.map((step, index) => [step, numbers[index] ?? 0] as const);
   return Object.fromEntries(waits.filter(([, ms]) => ms > 0));

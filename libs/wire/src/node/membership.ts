@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import {
-  counterOf,
+  toSafeCounter,
   DecodeError,
   decodeMessage,
   quorate,
@@ -11,8 +11,8 @@ import {
 import { isStandby, roleOfLearnerFlag, type MemberRole } from "@quorate/quorum";
 import type { MemberId, Term } from "@quorate/raft";
 import type { ClusterMember, MembershipChange, MembershipRequest } from "@quorate/state-machine";
-import { memberOf, wireMember, type NodeMember } from "./node-status";
-import { knownMember, termOf } from "../raft-numbers";
+import { memberFromWire, wireMember, type NodeMember } from "./node-status";
+import { knownMember, termFromWire } from "../raft-numbers";
 import type { SiteChangeRequest } from "./site-order";
 
 const wire = quorate.internal.v1;
@@ -106,8 +106,8 @@ export function decodeMembershipResult(bytes: Uint8Array): MembershipResult {
   const { clusterId, raftTerm, members } = decodeMessage("MembershipResult", wire.MembershipResult, bytes);
   return {
     clusterId: unsignedId(clusterId),
-    raftTerm: termOf(raftTerm),
-    members: members.map(memberOf),
+    raftTerm: termFromWire(raftTerm),
+    members: members.map(memberFromWire),
   };
 }
 
@@ -226,13 +226,13 @@ function changeFromWire(entry: WireEntry): MembershipChange {
       kind: "displace",
       id: memberId(displace.id),
       by: memberId(displace.by),
-      at: counterOf(displace.at, "at"),
+      at: toSafeCounter(displace.at, "at"),
     };
-  if (leave) return { kind: "leave", id: memberId(leave.id), at: counterOf(leave.at, "at") };
+  if (leave) return { kind: "leave", id: memberId(leave.id), at: toSafeCounter(leave.at, "at") };
   if (switchVoters) return { kind: "switch", voters: (switchVoters.voters ?? []).map(memberId) };
   if (failOver) {
     const clusterId = unsignedId(failOver.clusterId ?? 0);
-    return { kind: "failover", clusterId, id: memberId(failOver.id), at: counterOf(failOver.at, "at") };
+    return { kind: "failover", clusterId, id: memberId(failOver.id), at: toSafeCounter(failOver.at, "at") };
   }
   if (entry.witness) {
     const { address, object } = entry.witness;
@@ -260,14 +260,14 @@ function changeFromWire(entry: WireEntry): MembershipChange {
       ...(refound.jumps === true && { jumps: true }),
     };
   }
-  if (entry.jump != null) return { kind: "jump", revision: counterOf(entry.jump, "jump") };
+  if (entry.jump != null) return { kind: "jump", revision: toSafeCounter(entry.jump, "jump") };
   if (entry.recover) {
     const { clusterId, member, revision, sites } = entry.recover;
     return {
       kind: "recover",
       clusterId: unsignedId(clusterId ?? 0),
       member: clusterMemberFromWire(member),
-      revision: counterOf(revision, "revision"),
+      revision: toSafeCounter(revision, "revision"),
       sites: sites ?? [],
     };
   }
@@ -284,7 +284,7 @@ function admissionFromWire(admit: quorate.internal.v1.AdmitMember.$Properties): 
     ...(standing && { standing }),
     ...(replaces !== undefined && { replaces }),
   };
-  return { kind: "admit", member, ...(former !== undefined && { former }), at: counterOf(admit.at, "at") };
+  return { kind: "admit", member, ...(former !== undefined && { former }), at: toSafeCounter(admit.at, "at") };
 }
 
 function clusterMemberToWire(
@@ -297,7 +297,7 @@ function clusterMemberToWire(
 function clusterMemberFromWire(
   member: quorate.internal.v1.NodeMember.$Properties | null | undefined,
 ): ClusterMember {
-  const { id, name, peerUrls, clientUrls } = memberOf(member ?? {});
+  const { id, name, peerUrls, clientUrls } = memberFromWire(member ?? {});
   if (id === 0n) throw new DecodeError("NodeMember", "a member id is never 0");
   return { id, name, peerUrls, clientUrls };
 }

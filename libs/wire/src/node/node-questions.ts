@@ -3,7 +3,7 @@ import { ParcelKind } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
 import { decodeMessage, quorate, saturatingNumber, signedId, wireId } from "@quorate/protocol";
-import { encodeNodeStatus, statusOf, wireStatus, type NodeStatus } from "./node-status";
+import { encodeNodeStatus, statusFromWire, wireStatus, type NodeStatus } from "./node-status";
 
 const wire = quorate.internal.v1;
 
@@ -143,19 +143,19 @@ export function encodeNodeQueryResponse(
 /** Also decodes a {@link StatusWithReports}, whose metrics are empty. @throws {DecodeError} */
 export function decodeStatusWithMetrics(bytes: Uint8Array): StatusWithMetrics {
   const message = decodeMessage("NodeStatus", wire.NodeStatus, bytes);
-  return { ...statusOf(message), notes: message.notes.map(statusReportFromWire), metrics: message.metrics };
+  return { ...statusFromWire(message), notes: message.notes.map(statusReportFromWire), metrics: message.metrics };
 }
 
 /** @throws {DecodeError} */
 export function decodeStatusWithTimeline(bytes: Uint8Array): StatusWithTimeline {
   const message = decodeMessage("NodeStatus", wire.NodeStatus, bytes);
-  return { ...statusOf(message), timeline: message.timeline || undefined };
+  return { ...statusFromWire(message), timeline: message.timeline || undefined };
 }
 
 /** @throws {DecodeError} */
 export function decodeStatusWithBackups(bytes: Uint8Array): StatusWithBackups {
   const message = decodeMessage("NodeStatus", wire.NodeStatus, bytes);
-  return { ...statusOf(message), backups: message.backups || undefined };
+  return { ...statusFromWire(message), backups: message.backups || undefined };
 }
 
 /** @returns `undefined` if no lease has expired. @throws {DecodeError} */

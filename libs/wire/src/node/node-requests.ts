@@ -2,8 +2,8 @@ import type { Caller } from "@quorate/auth";
 import { EMPTY_BYTES, ParcelKind } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import {
-  commandTracesOf,
-  counterOf,
+  commandTracesFromWire,
+  toSafeCounter,
   DecodeError,
   decodeMessage,
   quorate,
@@ -15,12 +15,12 @@ import {
 import type { MemberId, Term } from "@quorate/raft";
 import type { CommandCost } from "@quorate/state-machine";
 import { responsePartRequestFromWire, responsePartRequestToWire, type ResponsePartRequest } from "./answer-parts";
-import { callerOf, wireCaller } from "../etcd-api/auth";
+import { callerFromWire, wireCaller } from "../etcd-api/auth";
 import { encodeCommandBatch, type RawCommand, type RawRead } from "../log/commands";
 import { decodeLeaseKeepAliveRequest, decodeLeaseTimeToLiveRequest } from "../etcd-api/etcd-requests";
 import { failureFromWire, wireFailure, type Failure } from "./failures";
-import { stampedCommandsOf, type StampedCommands } from "./stamped-commands";
-import { knownMember, termOf } from "../raft-numbers";
+import { stampedCommandsFromWire, type StampedCommands } from "./stamped-commands";
+import { knownMember, termFromWire } from "../raft-numbers";
 
 const wire = quorate.internal.v1;
 type WireResult = quorate.internal.v1.Result.$Properties;
@@ -160,7 +160,7 @@ export interface Proposal extends Omit<ProposeRequest, "batch"> {
 export const PROPOSALS = new ParcelKind(encodeProposal);
 
 /** Converts a proposal to a request within the same process. It encodes only the batch, which the log needs as bytes. The batch's memory never changes. */
-export function proposeRequestOf({
+export function toProposeRequest({
   expectedTerm,
   gateway,
   sequence,
@@ -210,14 +210,14 @@ function encodeProposal({
 export function decodeProposeRequest(bytes: Uint8Array): ProposeRequest {
   const message = decodeMessage("ProposeRequest", wire.ProposeRequest, bytes);
   return {
-    expectedTerm: termOf(message.expectedTerm),
+    expectedTerm: termFromWire(message.expectedTerm),
     batch: message.batch,
     gateway: unsignedId(message.gateway),
-    sequence: counterOf(message.sequence, "sequence"),
+    sequence: toSafeCounter(message.sequence, "sequence"),
     answerAs: knownMember(message.answerAs),
     ...(message.leavesUnread && { leavesUnread: true }),
-    ...(message.traces.length > 0 && { traces: commandTracesOf(message.traces) }),
-    ...(message.stamps.length > 0 && { stamps: message.stamps.map(stampedCommandsOf) }),
+    ...(message.traces.length > 0 && { traces: commandTracesFromWire(message.traces) }),
+    ...(message.stamps.length > 0 && { stamps: message.stamps.map(stampedCommandsFromWire) }),
   };
 }
 
@@ -330,7 +330,7 @@ function readToWire({ kind, bytes, caller }: RawRead): quorate.internal.v1.RawRe
 
 function rawReadFromWire(message: quorate.internal.v1.RawRead.$Properties): RawRead {
   const read = rawReadWithoutCaller(message);
-  return message.caller ? { ...read, caller: callerOf(message.caller) } : read;
+  return message.caller ? { ...read, caller: callerFromWire(message.caller) } : read;
 }
 
 function rawReadWithoutCaller(message: quorate.internal.v1.RawRead.$Properties): RawRead {
@@ -358,7 +358,7 @@ function resultFromWire(message: WireResult): Result {
     key: key ?? EMPTY_BYTES,
     bytes: bytes ?? 0,
   }));
-  return { ...outcomeFromWire(message), cost: { bytes: counterOf(message.cost.bytes ?? 0, "cost"), keptValues } };
+  return { ...outcomeFromWire(message), cost: { bytes: toSafeCounter(message.cost.bytes ?? 0, "cost"), keptValues } };
 }
 
 function outcomeToWire(result: Result): WireResult {
@@ -389,7 +389,7 @@ function refusalToWire(refusal: Refusal): WireRefused {
 function refusalFromWire(message: WireRefused): Refusal {
   return {
     reason: REASONS.get(message.reason ?? 0) ?? "unspecified",
-    term: termOf(message.term ?? 0),
+    term: termFromWire(message.term ?? 0),
     leader: knownMember(message.leader ?? 0),
   };
 }

@@ -1,7 +1,7 @@
 import type { Revision } from "@quorate/mvcc";
 import {
   alarmsFromWire,
-  counterOf,
+  toSafeCounter,
   decodeMessage,
   quorate,
   revisionOf,
@@ -20,7 +20,7 @@ import {
 } from "@quorate/quorum";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { Alarm } from "@quorate/state-machine";
-import { knownMember, termOf } from "../raft-numbers";
+import { knownMember, termFromWire } from "../raft-numbers";
 
 const wire = quorate.internal.v1;
 
@@ -118,35 +118,35 @@ export function wireStatus(status: NodeStatus): quorate.internal.v1.NodeStatus.$
 
 /** @throws {DecodeError} */
 export function decodeNodeStatus(bytes: Uint8Array): NodeStatus {
-  return statusOf(decodeMessage("NodeStatus", wire.NodeStatus, bytes));
+  return statusFromWire(decodeMessage("NodeStatus", wire.NodeStatus, bytes));
 }
 
 /** @throws {DecodeError} */
-export function statusOf(message: quorate.internal.v1.NodeStatus): NodeStatus {
+export function statusFromWire(message: quorate.internal.v1.NodeStatus): NodeStatus {
   return {
     clusterId: unsignedId(message.clusterId),
     memberId: unsignedId(message.memberId) as MemberId,
-    term: termOf(message.term),
+    term: termFromWire(message.term),
     leader: knownMember(message.leader),
-    lastIndex: counterOf(message.lastIndex, "last_index") as LogIndex,
-    ...(saturatingNumber(message.lastTerm) > 0 && { lastTerm: termOf(message.lastTerm) }),
+    lastIndex: toSafeCounter(message.lastIndex, "last_index") as LogIndex,
+    ...(saturatingNumber(message.lastTerm) > 0 && { lastTerm: termFromWire(message.lastTerm) }),
     ...(message.outgoingVoters.length > 0 && {
       joint: {
         incoming: message.incomingVoters.map(unsignedId),
         outgoing: message.outgoingVoters.map(unsignedId),
       },
     }),
-    commitIndex: counterOf(message.commitIndex, "commit_index") as LogIndex,
-    appliedIndex: counterOf(message.appliedIndex, "applied_index") as LogIndex,
+    commitIndex: toSafeCounter(message.commitIndex, "commit_index") as LogIndex,
+    appliedIndex: toSafeCounter(message.appliedIndex, "applied_index") as LogIndex,
     revision: revisionOf(message.revision),
     compactRevision: saturatingNumber(message.compactRevision) as Revision,
-    dbSizeBytes: counterOf(message.dbSizeBytes, "db_size_bytes"),
+    dbSizeBytes: toSafeCounter(message.dbSizeBytes, "db_size_bytes"),
     effectHash: message.effectHash,
-    members: message.members.map(memberOf),
+    members: message.members.map(memberFromWire),
     version: message.version,
     incarnation: message.incarnation,
-    storedBytes: counterOf(message.storedBytes, "stored_bytes"),
-    quotaBytes: counterOf(message.quotaBytes, "quota_bytes"),
+    storedBytes: toSafeCounter(message.storedBytes, "stored_bytes"),
+    quotaBytes: toSafeCounter(message.quotaBytes, "quota_bytes"),
     alarms: alarmsFromWire(message.alarms),
     unsafeOptions: message.unsafeOptions,
     clusterVersion: message.clusterVersion,
@@ -157,9 +157,9 @@ export function statusOf(message: quorate.internal.v1.NodeStatus): NodeStatus {
       hashChecks: message.integrity?.hashChecks ?? 0,
     },
     repairing: message.repairing,
-    heldIndex: counterOf(message.heldIndex, "held_index"),
-    voidedRequests: counterOf(message.voidedRequests, "voided_requests"),
-    ...(message.authVersion != null && { authVersion: counterOf(message.authVersion, "auth_version") }),
+    heldIndex: toSafeCounter(message.heldIndex, "held_index"),
+    voidedRequests: toSafeCounter(message.voidedRequests, "voided_requests"),
+    ...(message.authVersion != null && { authVersion: toSafeCounter(message.authVersion, "auth_version") }),
     ...(message.statusResponse && { statusResponse: message.statusResponse }),
     ...(message.removedWithAlarm.length > 0 && {
       removedWithAlarm: message.removedWithAlarm.map(unsignedId),
@@ -182,7 +182,7 @@ export function wireMember(member: NodeMember): quorate.internal.v1.NodeMember.$
   };
 }
 
-export function memberOf(member: quorate.internal.v1.NodeMember.$Properties): NodeMember {
+export function memberFromWire(member: quorate.internal.v1.NodeMember.$Properties): NodeMember {
   return {
     id: unsignedId(member.id ?? 0) as MemberId,
     name: member.name ?? "",

@@ -17,7 +17,7 @@ const HISTORY_FRACTION_MIN = 0.05;
 const RESERVED_FRACTION = 0.15;
 
 /** Returns the space that is reserved for clients that write little. Gateways protect all of it, and the leader its second half. */
-export function reserveBytesOf({
+export function reservedStoreBytes({
   historyBytes,
   freeBytes,
 }: Pick<Room, "historyBytes" | "freeBytes">): number {

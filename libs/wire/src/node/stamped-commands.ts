@@ -1,4 +1,4 @@
-import { counterOf, type CommandTrace, type quorate } from "@quorate/protocol";
+import { toSafeCounter, type CommandTrace, type quorate } from "@quorate/protocol";
 import { decodeRawCommandBatch, encodeCommandBatch } from "../log/commands";
 
 type Headers = Readonly<Record<string, string>>;
@@ -17,15 +17,15 @@ export interface StampedCommands {
   readonly after: number;
 }
 
-export function stampedCommandsOf(message: quorate.internal.v1.StampedCommands.$Properties): StampedCommands {
+export function stampedCommandsFromWire(message: quorate.internal.v1.StampedCommands.$Properties): StampedCommands {
   return {
     position: message.position ?? 0,
     count: message.count ?? 0,
-    client: counterOf(message.client ?? 0, "client"),
-    sequence: counterOf(message.sequence ?? 0, "sequence"),
-    givenUp: counterOf(message.givenUp ?? 0, "given_up"),
+    client: toSafeCounter(message.client ?? 0, "client"),
+    sequence: toSafeCounter(message.sequence ?? 0, "sequence"),
+    givenUp: toSafeCounter(message.givenUp ?? 0, "given_up"),
     generation: message.generation ?? 0,
-    after: counterOf(message.after ?? 0, "after"),
+    after: toSafeCounter(message.after ?? 0, "after"),
   };
 }
 
@@ -43,13 +43,13 @@ export function staleHeaders({ generation, stamps }: StaleCommands): Headers {
   return { [STALE_HEADER]: [generation, ...stamps].join(" ") };
 }
 
-export function staleCommandsOf(headers: Headers | undefined): StaleCommands | undefined {
+export function readStaleCommands(headers: Headers | undefined): StaleCommands | undefined {
   const numbers = headers?.[STALE_HEADER]?.split(" ").map(Number);
   return numbers && { generation: numbers[0]!, stamps: numbers.slice(1) };
 }
 
 /** Returns a function that says whether the command at a position of the batch was left out. */
-export function isStaleAt(stamps: readonly StampedCommands[], stale: StaleCommands): (batchPosition: number) => boolean {
+export function stalePositionFilter(stamps: readonly StampedCommands[], stale: StaleCommands): (batchPosition: number) => boolean {
   const runs = stale.stamps.map((index) => stamps[index]!);
   return (batchPosition) => runs.some(({ position, count }) => batchPosition >= position && batchPosition < position + count);
 }

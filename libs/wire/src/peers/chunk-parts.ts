@@ -42,7 +42,7 @@ export function decodeChunkPart(response: Uint8Array): ChunkPart | undefined {
 }
 
 /** Reads the field `part` of a request. */
-export function partRangeOf(field: quorate.raft.v1.PartRange.$Properties | null | undefined): {
+export function partRangeFromWire(field: quorate.raft.v1.PartRange.$Properties | null | undefined): {
   readonly part?: PartRange;
 } {
   return field == null ? {} : { part: { offset: field.offset ?? 0, bytes: field.bytes ?? 0 } };
@@ -53,6 +53,6 @@ export function readingHeaders(ms: number): Record<string, string> {
   return { [READ_TIME_HEADER]: String(Math.floor(ms)) };
 }
 
-export function readingMsOf(headers: Readonly<Record<string, string>> | undefined): number {
+export function parseReadTimeMs(headers: Readonly<Record<string, string>> | undefined): number {
   return Number(headers?.[READ_TIME_HEADER]) || 0;
 }

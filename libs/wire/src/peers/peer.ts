@@ -1,6 +1,6 @@
 import { assertNever, ByteArena, EMPTY_BYTES } from "@quorate/base";
 import {
-  counterOf,
+  toSafeCounter,
   DecodeError,
   decodeMessage,
   quorate,
@@ -9,7 +9,7 @@ import {
   wireId,
   type WireInt64,
 } from "@quorate/protocol";
-import { objectsOf } from "@quorate/quorum";
+import { pickWitnessKeys } from "@quorate/quorum";
 import type {
   AppendMessage,
   AppendResponse,
@@ -23,7 +23,7 @@ import type {
   Message,
 } from "@quorate/raft";
 import { decodeIntegrityMessage, encodeIntegrityMessage, type IntegrityMessage } from "../log/integrity-note";
-import { termOf } from "../raft-numbers";
+import { termFromWire } from "../raft-numbers";
 
 type Wire = quorate.raft.v1.PeerMessage.$Properties;
 
@@ -199,8 +199,8 @@ function decodePeerMessage(wire: Wire): Message {
     const { term, round, commit } = wire.heartbeat;
     return {
       kind: "heartbeat",
-      term: termOf(term),
-      round: counterOf(round, "round"),
+      term: termFromWire(term),
+      round: toSafeCounter(round, "round"),
       commit: decodeLogIndex(commit),
     };
   }
@@ -208,38 +208,38 @@ function decodePeerMessage(wire: Wire): Message {
     const { term, round, needsSnapshot } = wire.heartbeatResponse;
     return {
       kind: "heartbeat-response",
-      term: termOf(term),
-      round: counterOf(round, "round"),
+      term: termFromWire(term),
+      round: toSafeCounter(round, "round"),
       needsSnapshot: needsSnapshot ?? false,
     };
   }
   if (wire.installSnapshot) return decodeInstallSnapshot(wire.installSnapshot);
   if (wire.readIndex) {
-    return { kind: "read-index", term: termOf(wire.readIndex.term), id: counterOf(wire.readIndex.id, "id") };
+    return { kind: "read-index", term: termFromWire(wire.readIndex.term), id: toSafeCounter(wire.readIndex.id, "id") };
   }
   if (wire.readIndexResponse) {
     const { term, id, index } = wire.readIndexResponse;
     return {
       kind: "read-index-response",
-      term: termOf(term),
-      id: counterOf(id, "id"),
+      term: termFromWire(term),
+      id: toSafeCounter(id, "id"),
       index: index == null ? undefined : decodeLogIndex(index),
     };
   }
   if (wire.preVote) {
     const { term, last, committed } = wire.preVote;
-    return { kind: "pre-vote", term: termOf(term), last: decodeEntryId(last), committed: decodeCommittedHint(committed) };
+    return { kind: "pre-vote", term: termFromWire(term), last: decodeEntryId(last), committed: decodeCommittedHint(committed) };
   }
   if (wire.vote) {
     const { term, last, transfer } = wire.vote;
-    return { kind: "vote", term: termOf(term), last: decodeEntryId(last), transfer: transfer ?? false };
+    return { kind: "vote", term: termFromWire(term), last: decodeEntryId(last), transfer: transfer ?? false };
   }
-  if (wire.timeoutNow) return { kind: "timeout-now", term: termOf(wire.timeoutNow.term) };
+  if (wire.timeoutNow) return { kind: "timeout-now", term: termFromWire(wire.timeoutNow.term) };
   if (wire.preVoteResponse) {
     const { term, granted, committed, unsure, tail } = wire.preVoteResponse;
     return {
       kind: "pre-vote-response",
-      term: termOf(term),
+      term: termFromWire(term),
       granted: granted ?? false,
       committed: decodeCommittedHint(committed),
       ...(unsure && { unsure }),
@@ -250,7 +250,7 @@ function decodePeerMessage(wire: Wire): Message {
     const { term, granted, unsure } = wire.voteResponse;
     return {
       kind: "vote-response",
-      term: termOf(term),
+      term: termFromWire(term),
       granted: granted ?? false,
       ...(unsure && { unsure }),
     };
@@ -262,8 +262,8 @@ function decodeAppend(wire: quorate.raft.v1.Append.$Properties): AppendMessage {
   const previous = decodeEntryId(wire.previous);
   return {
     kind: "append",
-    term: termOf(wire.term),
-    round: counterOf(wire.round, "round"),
+    term: termFromWire(wire.term),
+    round: toSafeCounter(wire.round, "round"),
     previous,
     previousChain: wire.previousChain ?? 0,
     entries: (wire.entries ?? []).map((entry, offset) =>
@@ -286,7 +286,7 @@ function encodeInstallSnapshot(message: InstallSnapshotMessage): quorate.raft.v1
       incoming: incoming.map(wireId),
       outgoing: outgoing.map(wireId),
       learners: learners.map(wireId),
-      ...objectsOf(snapshot.configuration),
+      ...pickWitnessKeys(snapshot.configuration),
     },
   };
 }
@@ -294,9 +294,9 @@ function encodeInstallSnapshot(message: InstallSnapshotMessage): quorate.raft.v1
 function decodeInstallSnapshot(wire: quorate.raft.v1.InstallSnapshot.$Properties): InstallSnapshotMessage {
   return {
     kind: "install-snapshot",
-    term: termOf(wire.term),
-    round: counterOf(wire.round, "round"),
-    transfer: counterOf(wire.transfer, "transfer"),
+    term: termFromWire(wire.term),
+    round: toSafeCounter(wire.round, "round"),
+    transfer: toSafeCounter(wire.transfer, "transfer"),
     snapshot: {
       ...decodeEntryId(wire.last),
       chain: wire.chain ?? 0,
@@ -312,7 +312,7 @@ function decodeConfiguration(wire: quorate.raft.v1.Configuration.$Properties): C
     incoming: members(wire.incoming),
     outgoing: members(wire.outgoing),
     learners: members(wire.learners),
-    ...objectsOf(wire),
+    ...pickWitnessKeys(wire),
   };
 }
 
@@ -320,7 +320,7 @@ function decodeEntry(wire: quorate.raft.v1.Entry.$Properties, index: LogIndex): 
   const type = ENTRY_TYPES[wire.type ?? 0];
   if (type === undefined) throw new DecodeError("Entry", `type ${wire.type} is not known`);
   return {
-    term: termOf(wire.term),
+    term: termFromWire(wire.term),
     index,
     type,
     data: entryMemory.copy(wire.data ?? EMPTY_BYTES),
@@ -329,8 +329,8 @@ function decodeEntry(wire: quorate.raft.v1.Entry.$Properties, index: LogIndex): 
 }
 
 function decodeAppendResponse(wire: quorate.raft.v1.AppendResponse.$Properties): AppendResponse {
-  const term = termOf(wire.term);
-  return { kind: "append-response", term, round: counterOf(wire.round, "round"), outcome: decodeAppendOutcome(wire) };
+  const term = termFromWire(wire.term);
+  return { kind: "append-response", term, round: toSafeCounter(wire.round, "round"), outcome: decodeAppendOutcome(wire) };
 }
 
 function decodeAppendOutcome({
@@ -352,7 +352,7 @@ const WIRE_ENTRY_TYPES: Readonly<Record<Entry["type"], quorate.raft.v1.EntryType
 };
 
 function decodeEntryId(wire: quorate.raft.v1.EntryId.$Properties | null | undefined): EntryId {
-  return { term: termOf(wire?.term), index: decodeLogIndex(wire?.index) };
+  return { term: termFromWire(wire?.term), index: decodeLogIndex(wire?.index) };
 }
 
 function decodeCommittedHint(wire: quorate.raft.v1.EntryId.$Properties | null | undefined): CommittedHint {
@@ -360,5 +360,5 @@ function decodeCommittedHint(wire: quorate.raft.v1.EntryId.$Properties | null | 
 }
 
 function decodeLogIndex(value: WireInt64 | null | undefined): LogIndex {
-  return counterOf(value, "index") as LogIndex;
+  return toSafeCounter(value, "index") as LogIndex;
 }

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
-import { counterOf, DecodeError, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
-import { partRangeOf, type PartRange } from "./chunk-parts";
+import { toSafeCounter, DecodeError, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
+import { partRangeFromWire, type PartRange } from "./chunk-parts";
 
 const wire = quorate.raft.v1;
 
@@ -58,9 +58,9 @@ export function decodeSnapshotChunkRequest(bytes: Uint8Array): SnapshotChunkRequ
   );
   return {
     clusterId: unsignedId(clusterId),
-    transfer: counterOf(transfer, "transfer"),
+    transfer: toSafeCounter(transfer, "transfer"),
     sequence,
-    ...partRangeOf(part),
+    ...partRangeFromWire(part),
   };
 }
 
@@ -104,7 +104,7 @@ export function decodeSnapshotChunk(bytes: Uint8Array): SnapshotChunk | "gone" {
   );
   if (chain.length === 0) return "gone";
   return {
-    transfer: counterOf(transfer, "transfer"),
+    transfer: toSafeCounter(transfer, "transfer"),
     sequence,
     rows,
     chain,
@@ -118,11 +118,11 @@ function decodeSummary(summary: quorate.raft.v1.SnapshotSummary.$Properties): Sn
     throw new DecodeError("SnapshotSummary", `a newer version sends format ${format}`, { unknownKind: true });
   }
   return {
-    rows: counterOf(summary.rows, "rows"),
-    bytes: counterOf(summary.bytes, "bytes"),
-    index: counterOf(summary.index, "index"),
-    term: counterOf(summary.term, "term"),
-    revision: counterOf(summary.revision, "revision"),
+    rows: toSafeCounter(summary.rows, "rows"),
+    bytes: toSafeCounter(summary.bytes, "bytes"),
+    index: toSafeCounter(summary.index, "index"),
+    term: toSafeCounter(summary.term, "term"),
+    revision: toSafeCounter(summary.revision, "revision"),
     effectHash: summary.effectHash ?? 0,
   };
 }
@@ -171,10 +171,10 @@ export function encodeBackupRequest(request: BackupRequest): Uint8Array {
 /** @throws {DecodeError} */
 export function decodeBackupRequest(bytes: Uint8Array): BackupRequest {
   const message = decodeMessage("BackupRequest", quorate.internal.v1.BackupRequest, bytes);
-  const transfer = counterOf(message.transfer, "transfer");
+  const transfer = toSafeCounter(message.transfer, "transfer");
   if (message.close) return { kind: "close", transfer };
-  const since = counterOf(message.sinceRevision, "since_revision");
-  const sinceIndex = counterOf(message.sinceIndex, "since_index");
+  const since = toSafeCounter(message.sinceRevision, "since_revision");
+  const sinceIndex = toSafeCounter(message.sinceIndex, "since_index");
   const read = { transfer, sequence: message.sequence, since, ...(sinceIndex > 0 && { sinceIndex }) };
-  return { kind: "read", ...read, ...partRangeOf(message.part) };
+  return { kind: "read", ...read, ...partRangeFromWire(message.part) };
 }

@@ -1,4 +1,4 @@
-import { type Clock, textOf, type Timer, utf8 } from "@quorate/base";
+import { type Clock, decodeUtf8, type Timer, utf8 } from "@quorate/base";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
@@ -37,7 +37,7 @@ const ANNOUNCEMENT_BYTES_MAX = 1024;
  * active for a moment, which is harmless: their backups have different names.
  */
 export class AgentElection {
-  readonly #others = new Map<string, { readonly agent: AgentAnnouncement; readonly at: number }>();
+  readonly #others = new Map<string, { readonly agent: AgentAnnouncement; readonly lastSeenAt: number }>();
   /** Time of the last connect to the broker. */
   #connectedAt: number;
   readonly #subscriptions: Subscription[] = [];
@@ -80,7 +80,7 @@ export class AgentElection {
   /** The other agents that run. */
   get others(): readonly AgentAnnouncement[] {
     const deadline = this.dependencies.clock.now() - MISSED_INTERVALS_MAX * this.options.intervalMs;
-    for (const [id, { at }] of this.#others) if (at < deadline) this.#others.delete(id);
+    for (const [id, { lastSeenAt: at }] of this.#others) if (at < deadline) this.#others.delete(id);
     return [...this.#others.values()].map(({ agent }) => agent);
   }
 
@@ -94,7 +94,7 @@ export class AgentElection {
     const agent = parseAnnouncement(payload);
     if (agent === undefined || agent.id === this.options.self.id) return;
     if (this.#others.size >= AGENTS_MAX && !this.#others.has(agent.id)) return;
-    this.#others.set(agent.id, { agent, at: this.dependencies.clock.now() });
+    this.#others.set(agent.id, { agent, lastSeenAt: this.dependencies.clock.now() });
   }
 }
 
@@ -106,7 +106,7 @@ function isBefore(agent: AgentAnnouncement, other: AgentAnnouncement): boolean {
 function parseAnnouncement(payload: Uint8Array): AgentAnnouncement | undefined {
   if (payload.length > ANNOUNCEMENT_BYTES_MAX) return undefined;
   try {
-    return announcementSchema.safeParse(JSON.parse(textOf(payload))).data;
+    return announcementSchema.safeParse(JSON.parse(decodeUtf8(payload))).data;
   } catch {
     return undefined;
   }

@@ -1,8 +1,8 @@
 import {
   BackupCorruptError,
   BackupUnreadableError,
-  chainOf,
-  linksOf,
+  requireChain,
+  chainLinksById,
   type BackupCatalog,
   type BackupKind,
   type BackupRecord,
@@ -12,9 +12,9 @@ import {
 } from "@quorate/backup";
 import { hexId, pause, type Clock } from "@quorate/base";
 import { votersOf } from "@quorate/quorum";
-import { stateDigest, voterSetsIn } from "@quorate/state-source";
+import { stateDigest, newestVoterSets } from "@quorate/state-source";
 import type { Logger, TraceContext, Tracer } from "@quorate/telemetry";
-import { summaryOf, type BackupNotice } from "../agent-status";
+import { summarizeBackup, type BackupNotice } from "../agent-status";
 import { SourceError, type ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
 import type { MemberReading } from "../source/member-reading";
@@ -168,7 +168,7 @@ export class BackupRun {
       const chooseStream = this.dependencies.joining?.();
       const view = await this.#traced("survey", control.trace, () => tracker.track());
       const { clusterId, statuses, acknowledgedIndex, appliedIndex, hasLeader } = view;
-      const voters = [clusterId, ...votersOf(voterSetsIn(statuses))].join();
+      const voters = [clusterId, ...votersOf(newestVoterSets(statuses))].join();
       const isCurrent =
         view.isCurrent ||
         (acknowledgedIndex !== undefined && appliedIndex >= targetIndexByVoters.getOrInsert(voters, acknowledgedIndex));
@@ -225,10 +225,10 @@ export class BackupRun {
     if (parent.label !== undefined && parent.endDigest === undefined)
       return this.#makeFullInstead("the lineage of the last backup is lost");
     if (lastRankChangeTime(view.lineage) > lastRankChangeTime(parent.lineage)) return this.#makeFullInstead(KEPT_IN_PLACE_REASON);
-    const link = linksOf(catalog.backups).get(parent.id);
+    const link = chainLinksById(catalog.backups).get(parent.id);
     if (link === undefined) return this.#makeFullInstead("a backup that the last one continues is missing");
     const isLong = parent.stream
-      ? hasOutgrownBase(chainOf(catalog.backups, parent.id).chain)
+      ? hasOutgrownBase(requireChain(catalog.backups, parent.id).chain)
       : link.length > CHAIN_MAX;
     if (isLong) return this.#makeFullInstead("the last full backup has too many incremental ones");
     return parent;
@@ -280,11 +280,11 @@ export class BackupRun {
 }
 
 /** Converts an outcome into the notice for the client that requested the backup. */
-export function noticeOf(outcome: BackupOutcome): BackupNotice {
+export function toBackupNotice(outcome: BackupOutcome): BackupNotice {
   const leaderFlag = outcome.isCurrent ? {} : ({ hasLeader: false } as const);
   return outcome.kind === "made"
-    ? { kind: "made", backup: summaryOf(outcome.manifest), ...leaderFlag }
-    : { kind: "nothing-new", since: summaryOf(outcome.since), ...leaderFlag };
+    ? { kind: "made", backup: summarizeBackup(outcome.manifest), ...leaderFlag }
+    : { kind: "nothing-new", since: summarizeBackup(outcome.since), ...leaderFlag };
 }
 
 function writeOptionsFor(

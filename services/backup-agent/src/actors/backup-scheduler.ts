@@ -9,11 +9,11 @@ import type {
 import type { Clock } from "@quorate/base";
 import type { Logger, Span, TraceContext, Tracer } from "@quorate/telemetry";
 import type { AgentMetrics } from "../agent-metrics";
-import { summaryOf, type BackupNotice } from "../agent-status";
+import { summarizeBackup, type BackupNotice } from "../agent-status";
 import type { WallClock } from "../wall-clock";
 import type { BackupEvidence } from "./backup-evidence";
 import type { BackupHealth, BackupHealthDependencies } from "./backup-health";
-import { noticeOf, type BackupRun } from "./backup-run";
+import { toBackupNotice, type BackupRun } from "./backup-run";
 import type { ContinuousBackup } from "./continuous-backup";
 import type { DueRun, DueRuns } from "./due-runs";
 import type { OldBackups } from "./old-backups";
@@ -332,7 +332,7 @@ export class BackupScheduler {
         metrics().runs["nothing-new"].value += 1;
         logger.debug("nothing to back up", { since: outcome.since.id });
         publish("finished", { kind, made: false, since: outcome.since.id, revision: outcome.since.revision });
-        return notify(noticeOf(outcome));
+        return notify(toBackupNotice(outcome));
       }
       const { manifest } = outcome;
       span?.setAttribute("backup.kind", manifest.kind);
@@ -341,11 +341,11 @@ export class BackupScheduler {
       const tookMs = Math.round(clock.now() - startedAt);
       timestamps.forget(manifest.revision);
       metrics().count(manifest, tookMs);
-      const summary = summaryOf(manifest);
+      const summary = summarizeBackup(manifest);
       logger.info("backed up", { ...summary, tookMs, traceparent: span?.context });
       publish("finished", { ...summary, made: true, tookMs });
       this.dependencies.made({ ...manifest, bytes: manifest.data.bytes });
-      notify(noticeOf(outcome));
+      notify(toBackupNotice(outcome));
     } catch (error) {
       span?.fail(error);
       due.failed(kind, wallStartedAt);

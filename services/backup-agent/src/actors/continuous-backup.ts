@@ -13,7 +13,7 @@ import type { MemberSource } from "../source/member-source";
 import { PATIENCE_MS, REPORT_MS, type BackupHealth } from "./backup-health";
 import type { BackupWriter } from "./backup-writer";
 import type { RevisionTimestamps } from "./revision-marks";
-import { breakOf, chainToEnd, hasOutgrownBase, type StreamEnd } from "./stream-rules";
+import { whyStreamBreaks, chainToEnd, hasOutgrownBase, type StreamEnd } from "./stream-rules";
 import type { TargetGuard } from "./target-guard";
 
 export interface ContinuousBackupDependencies {
@@ -208,7 +208,7 @@ export class ContinuousBackup {
   #abandonIfBroken(view: ClusterView, end = this.#end): void {
     if (end === undefined) return;
     const isOnBranch = end.branch.rollbacks === this.dependencies.catalog.own?.branch.rollbacks;
-    const why = breakOf(end, view) ?? (isOnBranch ? undefined : ROLLED_BACK);
+    const why = whyStreamBreaks(end, view) ?? (isOnBranch ? undefined : ROLLED_BACK);
     if (why !== undefined) this.#abandonStream(why);
   }
 

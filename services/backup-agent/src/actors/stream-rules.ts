@@ -14,7 +14,7 @@ export interface StreamEnd extends Pick<BackupRecord, "revision" | "appliedIndex
 const CHANGED_BYTES_MIN = 256 * 1024 * 1024;
 
 /** Says why the cluster's next changes don't continue the stream; `undefined` if they do. */
-export function breakOf(
+export function whyStreamBreaks(
   end: StreamEnd,
   view: Pick<ClusterView, "lineage" | "revision" | "appliedIndex" | "statuses" | "startLists">,
 ): string | undefined {

@@ -1,4 +1,4 @@
-import { branchesOf, lastTimeOf, type BackupCatalog, type BackupRecord, type History } from "@quorate/backup";
+import { branchesOf, lastBackupTime, type BackupCatalog, type BackupRecord, type History } from "@quorate/backup";
 import { messageOf, type Clock } from "@quorate/base";
 import type { Logger } from "@quorate/telemetry";
 import type { AgentMetrics } from "../agent-metrics";
@@ -75,7 +75,7 @@ export class TargetWatch {
   takeOvertaken(): boolean {
     const { own } = this.dependencies.catalog;
     const later = this.foreign.filter(
-      ({ id, branch }) => !this.#handledForeignIds.has(id) && branch.since >= lastTimeOf(own!),
+      ({ id, branch }) => !this.#handledForeignIds.has(id) && branch.since >= lastBackupTime(own!),
     );
     for (const { id } of later) this.#handledForeignIds.add(id);
     return later.length > 0;

@@ -8,9 +8,9 @@ import {
   BackupCorruptError,
   BackupUnreadableError,
   chainInStream,
-  chainOf,
+  requireChain,
   isSameStream,
-  linksOf,
+  chainLinksById,
   readChain,
   type BackupCatalog,
   type BackupChain,
@@ -73,7 +73,7 @@ export class Verification {
   async run(newest: BackupRecord | undefined, progress: () => void): Promise<Verified> {
     if (newest === undefined) return { backups: [], isCompared: false, earlierChains: 0, isComplete: true };
     const { catalog } = this.dependencies;
-    const point = chainOf(catalog.backups, newest.id);
+    const point = requireChain(catalog.backups, newest.id);
     const expected = newest.hashKv ?? (await this.#hashOfMember(newest));
     await this.#restore(point, expected, progress).catch((error: unknown) => {
       this.#markChainUnusable(point.chain, error);
@@ -156,7 +156,7 @@ export class Verification {
       backups.findIndex(({ id }) => id === full.id),
     );
     const last = earlier.at(-1);
-    const links = linksOf(backups);
+    const links = chainLinksById(backups);
     // Retention removes a chain from its end, so only a loss leaves segments after a gap.
     const base = earlier.findLast((backup) => backup.kind === "full" && isSameStream(backup, full));
     const afterGap =
@@ -177,7 +177,7 @@ export class Verification {
         ? await this.#restore({ chain: [full], revision: last.revision, index }, undefined, progress)
         : undefined;
     const expected = hash === undefined ? undefined : { hash, revision: last.revision, compactRevision };
-    await this.#restore(chainOf(backups, last.id), expected, progress);
+    await this.#restore(requireChain(backups, last.id), expected, progress);
     return true;
   }
 

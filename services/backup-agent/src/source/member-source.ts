@@ -1,6 +1,6 @@
 import { parseMemberMemory, type KnownTarget, type MemoryQuery } from "@quorate/backup";
 import { isVoter } from "@quorate/quorum";
-import { AcknowledgedIndex, readableMembers, StateSource, voterSetsIn } from "@quorate/state-source";
+import { AcknowledgedIndex, readableMembers, StateSource, newestVoterSets } from "@quorate/state-source";
 import { hexId, maxOf } from "@quorate/base";
 import type { EventRecord, TimelineQuery } from "@quorate/inspection";
 import { encodeNodeQuestion } from "@quorate/wire";
@@ -46,8 +46,8 @@ export class MemberSource {
     const counted = usable.length > 0 ? usable : statuses;
     const newest = counted.reduce((best, other) => (best.appliedIndex >= other.appliedIndex ? best : other));
     const { clusterId, lineage = { clusterId, ancestors: [] }, members, appliedIndex, effectHash } = newest;
-    const acknowledgedIndex = this.#acknowledged.of(statuses);
-    const voters = voterSetsIn(statuses);
+    const acknowledgedIndex = this.#acknowledged.compute(statuses);
+    const voters = newestVoterSets(statuses);
     const memories = statuses.flatMap(({ memberId, backups }) => {
       const memory = parseMemberMemory(backups);
       return memory === undefined ? [] : [{ memberId, ...memory }];

@@ -104,7 +104,7 @@ export class ResponseBudget {
 
   /** Returns the bytes in use by the large responses of one connection. */
   usedBytesOf(flow: FlowKey): number {
-    return this.#byConnection.get(connectionOf(flow)) ?? 0;
+    return this.#byConnection.get(connectionKey(flow)) ?? 0;
   }
 
   /** Counts the grants of memory to large responses. It stands still while slow readers hold all of the memory. */
@@ -252,12 +252,12 @@ export class ResponseBudget {
   #countLarge({ flow }: Holder, bytes: number): void {
     this.#largeBytes += bytes;
     const usedBytes = this.usedBytesOf(flow) + bytes;
-    if (usedBytes === 0) this.#byConnection.delete(connectionOf(flow));
-    else this.#byConnection.set(connectionOf(flow), usedBytes);
+    if (usedBytes === 0) this.#byConnection.delete(connectionKey(flow));
+    else this.#byConnection.set(connectionKey(flow), usedBytes);
   }
 }
 
-export function connectionOf(flow: FlowKey): string {
+export function connectionKey(flow: FlowKey): string {
   return flow.join(" ");
 }
 

@@ -2,10 +2,10 @@ import { ROOT, SYSTEM, type AuthCommand, type KeyPermission, type User } from "@
 import type { TokenProvider } from "@quorate/tokens";
 import type { ActorRef, Clock } from "@quorate/base";
 import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH, quorate } from "@quorate/protocol";
-import { encodeAuthCommand, permissionOf, rangeOf, wirePermission } from "@quorate/wire";
+import { encodeAuthCommand, permissionFromWire, keyRangeFromWire, wirePermission } from "@quorate/wire";
 import type { AuthSnapshot, AuthView } from "../middleware/auth/auth-view";
 import { healthToken } from "../middleware/auth/health-token";
-import { PASSWORD_BYTES_MAX, type Passwords, hashForUnknown } from "../middleware/auth/passwords";
+import { PASSWORD_BYTES_MAX, type Passwords, dummyHashFor } from "../middleware/auth/passwords";
 import type { LimitListener } from "../middleware/limits/limit-counters";
 import type { LoginAttempts } from "../middleware/limits/login-attempts";
 import { type ApiMethod, type CallContext, type ResponseCallback, fail } from "../call/api-method";
@@ -81,7 +81,7 @@ export class AuthApi {
     ({ name, perm }) => ({
       action: "role-grant-permission",
       name,
-      permission: perm ? permissionOf(perm) : undefined,
+      permission: perm ? permissionFromWire(perm) : undefined,
     }),
   );
   readonly roleRevokePermission = this.#writeMethod(
@@ -89,7 +89,7 @@ export class AuthApi {
     ({ role, key, rangeEnd }) => ({
       action: "role-revoke-permission",
       name: role,
-      range: rangeOf(key, rangeEnd),
+      range: keyRangeFromWire(key, rangeEnd),
     }),
   );
 
@@ -174,7 +174,7 @@ export class AuthApi {
         if (!state.isEnabled) return fail(done, "auth-not-enabled");
         const user = state.users.get(name);
         if (user?.noPassword === true) return fail(done, "no-password-user");
-        const hash = user?.passwordHash || hashForUnknown(name, state.users.values());
+        const hash = user?.passwordHash || dummyHashFor(name, state.users.values());
         const comparison = { client, password, hash, requestBytes: bytes.length, isWanted: shouldProceed };
         const isQueued = passwords.compare(comparison, (isMatch) => {
           if (rejectIfRateLimited()) return;

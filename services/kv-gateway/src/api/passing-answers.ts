@@ -1,5 +1,5 @@
 import type { FlowKey } from "@quorate/protocol";
-import { ResponseBudget, connectionOf, type MemoryReservation } from "./answer-budget";
+import { ResponseBudget, connectionKey, type MemoryReservation } from "./answer-budget";
 
 /** The memory of one response whose parts are being fetched: the parts that are prefetched, here and at the member. */
 export const FETCHING_BYTES = 4 * 1024 * 1024;
@@ -24,7 +24,7 @@ export class StreamingSlots {
    * @param admitted Called once, possibly at once. The slot must be released.
    */
   enter(flow: FlowKey, admitted: (slot: Pick<MemoryReservation, "release">) => void): void {
-    const connection = connectionOf(flow);
+    const connection = connectionKey(flow);
     const connectionBudget = this.#byConnection.getOrInsertComputed(
       connection,
       () => new ResponseBudget({ bytesMax: this.bytesMax / 2 }),

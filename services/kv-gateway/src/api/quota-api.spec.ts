@@ -2,7 +2,7 @@ import { utf8, VirtualTime } from "@quorate/base";
 import { quorate } from "@quorate/protocol";
 import { refuse } from "../../testing/scripted-node";
 import { testGateway } from "../../testing/test-gateway";
-import { statusOf } from "../call/request-failure";
+import { toClientStatus } from "../call/request-failure";
 
 describe("a change of a quota", () => {
   it("fails with the way on if the leader's cluster version has no quotas", () => {
@@ -19,7 +19,7 @@ describe("a change of a quota", () => {
       limits: { keys: 1 },
     }).finish();
     gateway.quotas.set(request, { timeoutMs: 5000, requireLeader: false }, (outcome) => {
-      response = outcome.kind === "ok" ? outcome : statusOf(outcome.failure).message;
+      response = outcome.kind === "ok" ? outcome : toClientStatus(outcome.failure).message;
     });
     time.advance(100);
 

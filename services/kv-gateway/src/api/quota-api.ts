@@ -1,7 +1,7 @@
-import { copyOf, type ActorRef, type Clock } from "@quorate/base";
+import { copyBytes, type ActorRef, type Clock } from "@quorate/base";
 import { decodeMessage, quorate, saturatingNumber } from "@quorate/protocol";
-import { appliedLimits, faultOfQuotaCommand, type QuotaDefinition } from "@quorate/state-machine";
-import { encodeQuotaCommand, encodeQuotaQuery, quotaDefinitionOf, quotaErrorText } from "@quorate/wire";
+import { appliedLimits, validateQuotaCommand, type QuotaDefinition } from "@quorate/state-machine";
+import { encodeQuotaCommand, encodeQuotaQuery, quotaDefinitionFromWire, quotaErrorText } from "@quorate/wire";
 import { fail, type ResponseCallback, type ApiMethod, type CallContext } from "../call/api-method";
 import type { ReadCall, WriteCall } from "../call/routed-call";
 import type { QuotaView } from "../middleware/limits/quota-view";
@@ -27,9 +27,9 @@ export class QuotaApi {
     this.dependencies.calls.checked(context, done, () => {
       const request = decodeMessage("QuotaSetRequest", quorate.api.v1.QuotaSetRequest, bytes);
       const deadline = this.dependencies.clock.now() + Math.min(context.timeoutMs / 2, COUNTING_MS_MAX);
-      this.#change("set", quotaDefinitionOf(request), context, (outcome) => {
+      this.#change("set", quotaDefinitionFromWire(request), context, (outcome) => {
         if (outcome.kind === "failed") return done(outcome);
-        const response = quorate.api.v1.QuotaSetResponse.decode(copyOf(outcome.bytes));
+        const response = quorate.api.v1.QuotaSetResponse.decode(copyBytes(outcome.bytes));
         this.#respondWhenCounted(response, deadline, context, done);
       });
     });
@@ -37,7 +37,7 @@ export class QuotaApi {
   readonly remove: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
       const request = decodeMessage("QuotaRemoveRequest", quorate.api.v1.QuotaRemoveRequest, bytes);
-      this.#change("remove", quotaDefinitionOf(request), context, done);
+      this.#change("remove", quotaDefinitionFromWire(request), context, done);
     });
 
   readonly list: ApiMethod = (bytes, context, done) =>
@@ -60,8 +60,8 @@ export class QuotaApi {
     done: ResponseCallback,
   ): void {
     const { calls, proposer, view } = this.dependencies;
-    const quota = { ...definition, prefix: copyOf(definition.prefix) };
-    const why = faultOfQuotaCommand({ action, ...quota });
+    const quota = { ...definition, prefix: copyBytes(definition.prefix) };
+    const why = validateQuotaCommand({ action, ...quota });
     if (why !== undefined) return fail(done, "quota-invalid", quotaErrorText({ code: "quota-invalid", why }));
     const command = encodeQuotaCommand({ action, ...quota });
     if (calls.isTooLarge(command)) return fail(done, "too-large");

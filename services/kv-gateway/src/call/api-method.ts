@@ -82,9 +82,9 @@ export interface WatchableRanges {
   /** Returns the user who watches, if there is one. Must follow {@link whenCurrent}. */
   user(): string | undefined;
   /** Returns why the caller may not begin to watch the range. Must follow {@link whenCurrent}. */
-  refusalOfNew(range: KeyRange): FailureCode | undefined;
+  checkNewWatch(range: KeyRange): FailureCode | undefined;
   /** Returns why the caller may no longer watch the range. */
-  refusalOfOpen(range: KeyRange): FailureCode | undefined;
+  checkOpenWatch(range: KeyRange): FailureCode | undefined;
   /** Subscribes to changes of users and roles. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }

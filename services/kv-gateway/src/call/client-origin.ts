@@ -15,7 +15,7 @@ export interface RemoteEnd {
   readonly remotePort?: number | undefined;
 }
 
-export function addressOf({ remoteAddress, remotePort }: RemoteEnd): string {
+export function formatAddress({ remoteAddress, remotePort }: RemoteEnd): string {
   if (remoteAddress === undefined) return "unix";
   const host = withoutMapping(remoteAddress);
   return host.includes(":") ? `[${host}]:${remotePort}` : `${host}:${remotePort}`;

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, textOf, messageOf } from "@quorate/base";
+import { EMPTY_BYTES, decodeUtf8, messageOf } from "@quorate/base";
 import {
   messageFromJson,
   messageToJson,
@@ -30,7 +30,7 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
     let request: Uint8Array;
     try {
       // `nats request SUBJECT ""` sends an empty text for a request without fields.
-      const json = text.length === 0 ? {} : parseJson(textOf(text), messages.entriesMax);
+      const json = text.length === 0 ? {} : parseJson(decodeUtf8(text), messages.entriesMax);
       request = messageFromJson(messages.request, json, context.json);
     } catch (error) {
       done({ kind: "failed", failure: malformed(messages.request, error) });

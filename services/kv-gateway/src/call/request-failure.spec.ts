@@ -1,4 +1,4 @@
-import { type FailureCode, grpcStatusOf, statusOf } from "./request-failure";
+import { type FailureCode, grpcStatusOf, toClientStatus } from "./request-failure";
 
 /** The texts that clients compare, with etcd's codes. */
 const TEXTS: readonly [FailureCode, number, string][] = [
@@ -29,12 +29,12 @@ const TEXTS: readonly [FailureCode, number, string][] = [
 
 describe("statusOf", () => {
   it.each(TEXTS)("gives %s the code %i and the text: %s", (code, number, message) => {
-    expect(statusOf({ code, unknownOutcome: false })).toEqual({ code: number, message });
+    expect(toClientStatus({ code, unknownOutcome: false })).toEqual({ code: number, message });
     expect(grpcStatusOf({ code, unknownOutcome: false })).toEqual({ code: number, message });
   });
 
   it("gives an internal failure the code UNKNOWN and the node's text", () => {
-    expect(statusOf({ code: "internal", unknownOutcome: false, detail: "disk on fire" })).toEqual({
+    expect(toClientStatus({ code: "internal", unknownOutcome: false, detail: "disk on fire" })).toEqual({
       code: 2,
       message: "disk on fire",
     });
@@ -42,7 +42,7 @@ describe("statusOf", () => {
 
   it("gives store errors in locks and elections the code UNKNOWN, as etcd does", () => {
     const failure = { code: "lease-not-found", unknownOutcome: false, indirect: true } as const;
-    expect(statusOf(failure)).toEqual({ code: 2, message: "etcdserver: requested lease not found" });
+    expect(toClientStatus(failure)).toEqual({ code: 2, message: "etcdserver: requested lease not found" });
   });
 
   it("gives a malformed request INVALID_ARGUMENT, but INTERNAL over gRPC, as grpc-go does", () => {
@@ -51,7 +51,7 @@ describe("statusOf", () => {
       unknownOutcome: false,
       detail: "Cannot decode PutRequest: x",
     } as const;
-    expect(statusOf(failure)).toEqual({ code: 3, message: "Cannot decode PutRequest: x" });
+    expect(toClientStatus(failure)).toEqual({ code: 3, message: "Cannot decode PutRequest: x" });
     expect(grpcStatusOf(failure)).toEqual({
       code: 13,
       message: "grpc: error unmarshalling request: Cannot decode PutRequest: x",

@@ -8,7 +8,7 @@ import {
   type QuotaRefusal,
 } from "@quorate/protocol";
 
-/** Why a request failed. {@link statusOf} turns the code into the status and text that clients see. */
+/** Why a request failed. {@link toClientStatus} turns the code into the status and text that clients see. */
 export interface RequestFailure {
   readonly code: FailureCode;
   /** True for a write that may still take effect. The gateway never repeats such a write. */
@@ -63,7 +63,7 @@ export function unknownOutcome(code: FailureCode): RequestFailure {
 export type FailureCode = FailureName;
 
 /** Returns the status that a client sees for `failure`. */
-export function statusOf(failure: RequestFailure): GrpcStatus {
+export function toClientStatus(failure: RequestFailure): GrpcStatus {
   const [code, text] = FAILURES[failure.code];
   const message = text ?? failure.detail ?? failure.code;
   // etcd has no quotas, so no client expects a lock to drop their code.
@@ -73,7 +73,7 @@ export function statusOf(failure: RequestFailure): GrpcStatus {
 }
 
 /** Returns the machine-readable form of a failure: its name and fields. */
-export function identityOf({ code, quota, epoch }: RequestFailure): { name: FailureCode; details?: string } {
+export function toFailureIdentity({ code, quota, epoch }: RequestFailure): { name: FailureCode; details?: string } {
   if (epoch !== undefined) return { name: code, details: epochDetails(epoch) };
   return quota === undefined ? { name: code } : { name: code, details: quotaDetails(quota) };
 }
@@ -97,7 +97,7 @@ export function goErrorText({ code, message }: GrpcStatus): string {
 
 /** Returns the status for a gRPC client. It differs for a request that is no valid protobuf: grpc-go calls that INTERNAL. */
 export function grpcStatusOf(failure: RequestFailure): GrpcStatus {
-  const status = statusOf(failure);
+  const status = toClientStatus(failure);
   if (failure.code !== "malformed") return status;
   return { code: GrpcCode.INTERNAL, message: `grpc: error unmarshalling request: ${status.message}` };
 }

@@ -1,7 +1,7 @@
 import { maxOf, minOf, type Clock } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import type { GatewayFacts } from "@quorate/inspection";
-import { certificatesIn } from "@quorate/tls";
+import { parseCertificates } from "@quorate/tls";
 
 /** The paths of certificate files, by the flag that names them. */
 export type CertificateFiles = Readonly<Record<string, string | undefined>>;
@@ -47,7 +47,7 @@ export class Certificates {
 
 async function readExpiryTimes(path: string): Promise<number[]> {
   try {
-    return certificatesIn(await readSmallFileAsync(path)).map(({ validToDate }) => validToDate.getTime());
+    return parseCertificates(await readSmallFileAsync(path)).map(({ validToDate }) => validToDate.getTime());
   } catch {
     return [];
   }

@@ -1,6 +1,6 @@
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import type { MemberId } from "../routing/leader-view";
-import { alarmsOfCluster, type AlarmStatus } from "./cluster-alarms";
+import { clusterWideAlarms, type AlarmStatus } from "./cluster-alarms";
 
 const WITNESS = { witnessObjects: ["file:///witness#1"] };
 const JOINT = { joint: { incoming: [1n, 2n, 3n], outgoing: [1n, 4n, 5n] } };
@@ -23,6 +23,6 @@ describe("alarmsOfCluster", () => {
       role: roleOfLearnerFlag(id > voters),
     }));
     const alarms = corrupt.map((id) => ({ type: "corrupt", memberId: BigInt(id) }) as const);
-    expect(alarmsOfCluster({ members, alarms, ...more })).toEqual(verdict === "reports" ? alarms : []);
+    expect(clusterWideAlarms({ members, alarms, ...more })).toEqual(verdict === "reports" ? alarms : []);
   });
 });

@@ -9,7 +9,7 @@ export interface AlarmStatus extends Pick<
 }
 
 /** Returns the alarms that make a gateway unhealthy. The alarm of a corrupt member doesn't, while the healthy voters can form a quorum: that member has stopped itself, and the others serve clients. The state machine accepts writes by the same rule. */
-export function alarmsOfCluster(status: AlarmStatus): NodeStatus["alarms"] {
+export function clusterWideAlarms(status: AlarmStatus): NodeStatus["alarms"] {
   const { alarms, members, joint, witnessObjects: [witnessKey] = [], removedWithAlarm = [] } = status;
   const voters = {
     ...(joint ?? { incoming: members.filter(hasVote).map(({ id }) => id), outgoing: [] }),

@@ -1,8 +1,8 @@
 import { registerProcessMetrics } from "@quorate/http-server";
-import { watcherCountOf } from "@quorate/inspection";
+import { countWatchers } from "@quorate/inspection";
 import { QUORATE_VERSION, registerMemberMetrics, type MetricRegistry, type Sample } from "@quorate/telemetry";
 import type { StatusReportWithAge, NodeStatus, StatusWithMetrics, StatusWithReports } from "@quorate/wire";
-import { natsWatchersIn } from "../api/inspection/note-contents";
+import { countNatsWatchers } from "../api/inspection/note-contents";
 import type { MemberId } from "../routing/leader-view";
 import type { Gateway } from "../gateway";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION } from "../version";
@@ -140,18 +140,18 @@ export class GatewayMetrics {
       () => {
         const { watcherCount, nearFanout: localFanout } = this.gateway.watch;
         const localReports = this.#statusReports.filter(({ sender }) => sender === localFanout?.toString(16));
-        return watcherCount + watcherCountOf(natsWatchersIn(localReports));
+        return watcherCount + countWatchers(countNatsWatchers(localReports));
       },
     );
     registry.observe("gauge", "quorate_nats_watchers", "Watchers of NATS clients in the whole cluster.", () =>
-      watcherCountOf(natsWatchersIn(this.#statusReports)),
+      countWatchers(countNatsWatchers(this.#statusReports)),
     );
     this.named.observe(
       "gauge",
       "quorate_service_watchers",
       "Watchers of NATS clients in the whole cluster, with the label service.",
       () =>
-        natsWatchersIn(this.#statusReports).map(({ name, watchers }) => ({
+        countNatsWatchers(this.#statusReports).map(({ name, watchers }) => ({
           labels: { service: name },
           value: watchers,
         })),
@@ -181,7 +181,7 @@ export class GatewayMetrics {
         { step },
       );
     for (const [type, durations] of Object.entries(this.gateway.activity.transactions))
-      durations.showIn(registry, type);
+      durations.register(registry, type);
     const senders = Object.entries({ write: proposer, ...readers });
     const samples = (key: "batches" | "calls"): readonly Sample[] =>
       senders.map(([kind, { counters }]) => ({ labels: { kind }, value: counters[key] }));

@@ -13,7 +13,7 @@ import type { Transport } from "@quorate/transport";
 import type { LeaderTracker } from "../routing/leader-tracker";
 import type { MemberDirectory } from "../routing/member-directory";
 import type { ApiMethod } from "../call/api-method";
-import { statusOf, type FailureCode } from "../call/request-failure";
+import { toClientStatus, type FailureCode } from "../call/request-failure";
 
 /** An active alarm, `NOSPACE` or `CORRUPT`. */
 export type AlarmName = string;
@@ -132,7 +132,7 @@ export class HealthChecks {
     const context = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM, mayLag: true } as const;
     this.dependencies.range(request, context, (outcome) => {
       if (outcome.kind === "ok") done(undefined);
-      else done(statusOf(outcome.failure).message, outcome.failure.code);
+      else done(toClientStatus(outcome.failure).message, outcome.failure.code);
     });
   }
 

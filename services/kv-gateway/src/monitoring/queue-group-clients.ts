@@ -1,5 +1,5 @@
 import type { Clock, Instant } from "@quorate/base";
-import { inboxOf, serviceOf } from "@quorate/protocol";
+import { callerFromReplySubject, parseServiceHeader } from "@quorate/protocol";
 import { headerOf, type InboundMessage } from "@quorate/transport";
 
 const NAMES_MAX = 10;
@@ -21,7 +21,7 @@ export class QueueGroupClients {
   readonly saw = ({ subject, payload, headers, reply }: InboundMessage): void => {
     // Every library sends an empty message there when it looks for the cluster.
     if (reply === undefined || payload.length === 0 || !subject.endsWith(".kv.batch")) return;
-    const name = serviceOf(headerOf(headers, "quorate-service")) ?? inboxOf(reply);
+    const name = parseServiceHeader(headerOf(headers, "quorate-service")) ?? callerFromReplySubject(reply);
     if (this.#seenAt.has(name) || this.#seenAt.size < NAMES_MAX) this.#seenAt.set(name, this.clock.now());
   };
 }

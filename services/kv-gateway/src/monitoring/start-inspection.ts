@@ -14,7 +14,7 @@ import {
   registerQuotaMetrics,
 } from "./inspection-metrics";
 import type { GatewayProcessOptions } from "../options";
-import { homeIdOf } from "../routing/home-search";
+import { parseHomeMemberId } from "../routing/home-search";
 import { Certificates, type CertificateFiles } from "./certificates";
 import { GatewayReporter, type GatewayReporterOptions } from "./gateway-reporter";
 import type { QueueGroupClients } from "./queue-group-clients";
@@ -58,7 +58,7 @@ export async function startInspection(
     options.homeMember === ""
       ? randomBytes(8).toString("hex")
       : [
-          homeIdOf(options.homeMember) ?? options.homeMember,
+          parseHomeMemberId(options.homeMember) ?? options.homeMember,
           options.name,
           options.advertiseClientUrls,
         ].join();

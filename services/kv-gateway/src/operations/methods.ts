@@ -26,7 +26,7 @@ export interface ApiMethods {
 export function apiMethods(
   gateway: Gateway,
   login: Login,
-  meters: Pick<CallMeters, "messagesOf">,
+  meters: Pick<CallMeters, "createMessageMeter">,
   audit?: RequestAudit,
 ): ApiMethods {
   const unary: Record<string, ApiMethod> = {};
@@ -34,7 +34,7 @@ export function apiMethods(
   for (const name of operationNames()) {
     const { permission } = OPERATIONS[name];
     const { call, stream } = HANDLERS[name];
-    const meter = meters.messagesOf(name);
+    const meter = meters.createMessageMeter(name);
     const { request } = rpcSchemaOf(name);
     if (call !== undefined) {
       const rateLimited = gateway.rates.method(name, call(gateway));

@@ -1,6 +1,6 @@
 import { traceHeaders } from "@quorate/telemetry";
 import { requestPayload, type Headers, type Transport, type RequestResult } from "@quorate/transport";
-import { memberWaitsOf, type Subjects, type RespondAs, type Result } from "@quorate/wire";
+import { readMemberWaits, type Subjects, type RespondAs, type Result } from "@quorate/wire";
 import {
   type Clock,
   type Instant,
@@ -150,7 +150,7 @@ export abstract class BatchSender<
   protected learn({ calls }: Batch, results: readonly Result[]): void {
     this.#lastResponseAt = this.dependencies.clock.now();
     const headers = calls[0]!.attempt?.responseHeaders;
-    const { apply = 0, read = 0 } = headers === undefined ? {} : memberWaitsOf(headers);
+    const { apply = 0, read = 0 } = headers === undefined ? {} : readMemberWaits(headers);
     this.queue.costs.learn(calls, results, apply + read);
   }
 

@@ -2,7 +2,7 @@ import { BATCH_COST } from "@quorate/fair";
 import type { KeyRange } from "@quorate/mvcc";
 import type { Result } from "@quorate/wire";
 import type { RoutedCall } from "../call/routed-call";
-import { everyRange, prefixOf } from "./key-prefixes";
+import { everyRange, prefixHash } from "./key-prefixes";
 
 /** The fixed cost of a request. Costs are in bytes: a request costs about as much as a kilobyte of payload, and each operation of a transaction a quarter of that. */
 const CALL_COST = 1024;
@@ -29,7 +29,7 @@ export class CallCosts {
   readonly #cheapKeys = new Set<string>();
   #cheapCalls = 0;
 
-  of(call: RoutedCall): number {
+  estimate(call: RoutedCall): number {
     const cost = call.bytes.length + CALL_COST + countOperations(call.request) * OPERATION_COST;
     const learned = this.#learned.size === 0 ? 0 : (this.#learned.get(costKeyOf(call)) ?? 0);
     const minimum =
@@ -80,7 +80,7 @@ export class CallCosts {
 }
 
 function costKeyOf(call: RoutedCall): string {
-  return `${call.address} ${call.kind} ${prefixOf(call.key, 2)} ${touchesMany(call)}`;
+  return `${call.address} ${call.kind} ${prefixHash(call.key, 2)} ${touchesMany(call)}`;
 }
 
 export function touchesMany({ kind, request }: RoutedCall): boolean {

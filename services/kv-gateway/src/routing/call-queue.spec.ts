@@ -156,7 +156,7 @@ describe("CallQueue", () => {
     for (let at = 0; at < 100; at += 1) push("other", other);
     expect(order().indexOf("/a/b/c")).toBe(100);
     queue.costs.learn(calls, [results[1]!, results[1]!], 0);
-    expect(queue.costs.of(calls[0]!)).toBe(queue.costs.of(calls[1]!));
+    expect(queue.costs.estimate(calls[0]!)).toBe(queue.costs.estimate(calls[1]!));
   });
 
   it("refuses the largest consumer when it is full, and not the newcomer", () => {

@@ -104,7 +104,7 @@ export class CallQueue<C extends RoutedCall> {
       remaining.cost -= cost;
       return true;
     };
-    const firstUnfitting = this.#requeued.findIndex((call) => !call.settled && !accepts(call, this.costs.of(call)));
+    const firstUnfitting = this.#requeued.findIndex((call) => !call.settled && !accepts(call, this.costs.estimate(call)));
     const requeued = this.#requeued.splice(0, firstUnfitting < 0 ? Infinity : firstUnfitting);
     this.#moveFreshToFairQueue();
     const taken = firstUnfitting < 0 ? requeued.concat(this.#fairQueue.takeWhile(accepts)) : requeued;
@@ -150,12 +150,12 @@ export class CallQueue<C extends RoutedCall> {
     if (size <= 1) return true;
     if (size > limits.calls || this.#bytes > limits.bytes) return false;
     let cost = 0;
-    for (const call of this.#fresh) cost += this.costs.of(call);
+    for (const call of this.#fresh) cost += this.costs.estimate(call);
     return cost <= limits.cost;
   }
 
   #moveFreshToFairQueue(): void {
-    for (const call of this.#fresh.drain()) this.#fairQueue.push(call, this.costs.of(call));
+    for (const call of this.#fresh.drain()) this.#fairQueue.push(call, this.costs.estimate(call));
   }
 }
 

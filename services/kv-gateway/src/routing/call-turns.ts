@@ -3,7 +3,7 @@ import { FairQueue, type Ticket } from "@quorate/fair";
 import { flowOfSender } from "@quorate/protocol";
 import type { RoutedCall } from "../call/routed-call";
 import { BULK_COST } from "./call-costs";
-import { prefixOf, staysInPrefix } from "./key-prefixes";
+import { prefixHash, staysInPrefix } from "./key-prefixes";
 
 /** A call's entry in the queue of its connection. */
 interface QueueEntry<C> {
@@ -50,9 +50,9 @@ export class FairCallQueue<C extends RoutedCall> {
     const { address: connection = "" } = call;
     const connectionQueue = this.#getOrCreateConnection(`${client} ${connection}`, service, cost);
     // Calls without a key, such as compactions, are grouped by their kind.
-    const prefix = call.key.length === 0 ? call.kind : prefixOf(call.key, 1);
+    const prefix = call.key.length === 0 ? call.kind : prefixHash(call.key, 1);
     const entry: QueueEntry<C> = { arrival: this.#arrivals++, line: connectionQueue, waiting: undefined };
-    const path = [client, connectionQueue.group, connectionQueue.part, connection, prefix, prefixOf(call.key, 2)];
+    const path = [client, connectionQueue.group, connectionQueue.part, connection, prefix, prefixHash(call.key, 2)];
     entry.waiting = { call, ticket: this.#queue.push(path, entry, cost) };
     connectionQueue.entries.push(entry);
     if (isBarrier(call)) connectionQueue.barriers.push(entry);

@@ -3,7 +3,7 @@ import { etcdserverpb } from "@quorate/protocol";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { memberId } from "../../testing/bench";
 import { testGateway } from "../../testing/test-gateway";
-import { DEFAULT_CLIENT_URL, homeIdOf, HomeSearch, type HomeSearchOptions } from "./home-search";
+import { DEFAULT_CLIENT_URL, parseHomeMemberId, HomeSearch, type HomeSearchOptions } from "./home-search";
 
 const OWN_URL = "http://127.0.0.1:2373";
 
@@ -18,7 +18,7 @@ function build(homeMember: string, others: Partial<HomeSearchOptions> = {}) {
   const time = new VirtualTime();
   const { gateway, nodes } = testGateway(
     { clock: time, scheduler: time },
-    { homeMember: homeIdOf(homeMember) },
+    { homeMember: parseHomeMemberId(homeMember) },
   );
   const logger = { info: jest.fn(), warn: jest.fn() };
   const options = {

@@ -18,7 +18,7 @@ export const DEFAULT_CLIENT_URL = "http://127.0.0.1:2379";
 const CHECK_MS = 1000;
 
 /** Parses `--home-member` as a member id. Returns `undefined` if it can only be a name. */
-export function homeIdOf(value: string): MemberId | undefined {
+export function parseHomeMemberId(value: string): MemberId | undefined {
   return /^[0-9a-f]{1,16}$/i.test(value) ? (parseHexId(value) as MemberId) : undefined;
 }
 
@@ -92,7 +92,7 @@ export class HomeSearch implements Disposable {
 
   #find(members: readonly NodeMember[]): NodeMember | undefined {
     const { homeMember, listenClientUrls, advertiseClientUrls } = this.options;
-    const byId = members.find(({ id }) => id === homeIdOf(homeMember));
+    const byId = members.find(({ id }) => id === parseHomeMemberId(homeMember));
     // A member has no name before its first start.
     if (byId !== undefined && byId.name !== "") this.#name = byId.name;
     // The default is the address of another gateway on this machine, unless this one listens on that port.

@@ -18,7 +18,7 @@ export function prefixLength(key: Uint8Array, parts: number): number {
 }
 
 /** Identifies a prefix by a hash, which costs less than a string. Two prefixes with the same hash merely share a flow of the fair queue. */
-export function prefixOf(key: Uint8Array, parts: number): number {
+export function prefixHash(key: Uint8Array, parts: number): number {
   let hash = 0;
   for (let index = prefixLength(key, parts) - 1; index >= 0; index -= 1)
     hash = (Math.imul(hash, 16_777_619) ^ key[index]!) >> 1;

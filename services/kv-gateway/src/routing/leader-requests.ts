@@ -19,7 +19,7 @@ const RETRY_DELAY_MS = 100;
 export interface RequestLimits {
   readonly deadline: Instant;
   /** Sends the request only to this member, and only while it leads. */
-  readonly onlyAt?: MemberId;
+  readonly requiredLeader?: MemberId;
 }
 
 export type RequestOutcome =
@@ -36,7 +36,7 @@ interface PendingRequest extends RequestLimits {
   /** True after an attempt without a response. The request may take effect then, even if a later attempt fails. */
   uncertain: boolean;
   /** The failure that explains the last refusal. */
-  refusedFor: FailureCode | undefined;
+  lastRefusal: FailureCode | undefined;
   pause: Timer | undefined;
 }
 
@@ -82,7 +82,7 @@ export class LeaderRequests {
       startedAt: this.clock.now(),
       done,
       uncertain: false,
-      refusedFor: undefined,
+      lastRefusal: undefined,
       pause: undefined,
     };
     this.#pending.add(request);
@@ -99,10 +99,10 @@ export class LeaderRequests {
     const { transport, subjects, clock, timeoutCause } = this;
     const remainingMs = request.deadline - clock.now();
     const leader = this.#target.choose();
-    if (request.onlyAt !== undefined && leader !== request.onlyAt)
+    if (request.requiredLeader !== undefined && leader !== request.requiredLeader)
       return this.#fail(request, definite("not-leader"));
     if (remainingMs <= 0) {
-      return this.#fail(request, definite(request.refusedFor ?? timeoutCause.of(request.startedAt)));
+      return this.#fail(request, definite(request.lastRefusal ?? timeoutCause.classify(request.startedAt)));
     }
     if (leader === undefined) return this.#retryLater(request, remainingMs);
     const timeoutMs = Math.max(1, request.repeatable ? Math.min(remainingMs, ATTEMPT_TIMEOUT_MS) : remainingMs);
@@ -133,9 +133,9 @@ export class LeaderRequests {
       this.#target.failed(leader, { kind: "refused", refusal });
       if (refusal.reason === "malformed")
         return this.#fail(request, definite("internal", "the leader could not read the order"));
-      if (refusal.reason === "not-leader" && request.onlyAt !== undefined)
+      if (refusal.reason === "not-leader" && request.requiredLeader !== undefined)
         return this.#fail(request, definite("not-leader"));
-      if (refusal.reason === "configuration-pending") request.refusedFor = "membership-unsettled";
+      if (refusal.reason === "configuration-pending") request.lastRefusal = "membership-unsettled";
       return this.#retryLater(request);
     }
     const [result] = response.results;
@@ -147,7 +147,7 @@ export class LeaderRequests {
   #onNoResponse(request: PendingRequest): void {
     request.uncertain = true;
     if (request.repeatable) this.#retryLater(request);
-    else this.#fail(request, unknownOutcome(this.timeoutCause.of(request.startedAt)));
+    else this.#fail(request, unknownOutcome(this.timeoutCause.classify(request.startedAt)));
   }
 
   #retryLater(request: PendingRequest, remainingMs = Infinity): void {

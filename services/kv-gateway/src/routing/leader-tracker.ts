@@ -8,9 +8,9 @@ import {
   type Room,
   type Subjects,
 } from "@quorate/wire";
-import { LeaderView, type LeaderAt, type LeaderReport, type MemberId } from "./leader-view";
+import { LeaderView, type LeaderTerm, type LeaderReport, type MemberId } from "./leader-view";
 
-export interface KnownLeader extends LeaderAt {
+export interface KnownLeader extends LeaderTerm {
   /** The time at which this gateway first learned of it. */
   readonly since: Instant;
 }
@@ -126,7 +126,7 @@ export class LeaderTracker {
   }
 
   /** Called when the leader doesn't respond. Ignores it until a node names it again. Polls the nodes if no other leader is known. */
-  doubt(leader: LeaderAt): void {
+  doubt(leader: LeaderTerm): void {
     if (this.#view.doubt(leader)) this.#changed();
   }
 
@@ -154,14 +154,14 @@ export class LeaderTracker {
   }
 
   /** Suspects the leader unless a node names it again soon. A killed leader sends no last notice, and without a quorum no later term begins, so only the lack of a response shows that it is gone. */
-  #confirm(leader: LeaderAt): void {
+  #confirm(leader: LeaderTerm): void {
     this.#confirmTimer?.cancel();
     this.#confirmTimer = this.clock.setTimer(CONFIRM_MS, () => this.doubt(leader));
     this.#requestNotices();
   }
 
   /** Handles a lower term from the leader itself. Either the notice is late, or the leader's disk was rolled back. In that case it responds to each request with that term again. */
-  #checkLowerTerm(leader: LeaderAt): void {
+  #checkLowerTerm(leader: LeaderTerm): void {
     const now = this.clock.now();
     if (now - this.#checkedLowerTermAt < 2 * CONFIRM_MS) return;
     this.#checkedLowerTermAt = now;
@@ -185,7 +185,7 @@ export class LeaderTracker {
     else for (const listener of [...this.#lossListeners]) listener();
   }
 
-  #withSince(leader: LeaderAt | undefined): KnownLeader | undefined {
+  #withSince(leader: LeaderTerm | undefined): KnownLeader | undefined {
     const lastKnown = this.#lastKnownLeader;
     if (leader === undefined) return undefined;
     // A leader that was suspected and then confirmed was not elected again.

@@ -7,7 +7,7 @@ export type Term = LeaderNotice["term"];
 export type LeaderReport = Pick<LeaderNotice, "sender" | "term" | "leader">;
 
 /** A leader and the term in which it leads. */
-export interface LeaderAt {
+export interface LeaderTerm {
   readonly member: MemberId;
   readonly term: Term;
 }
@@ -24,9 +24,9 @@ const UNANSWERED_MAX = 10;
  */
 export class LeaderView {
   readonly #reports = new Map<MemberId, LeaderReport & { unanswered: number }>();
-  #leader: LeaderAt | undefined;
+  #leader: LeaderTerm | undefined;
 
-  get leader(): LeaderAt | undefined {
+  get leader(): LeaderTerm | undefined {
     return this.#leader;
   }
 
@@ -49,7 +49,7 @@ export class LeaderView {
   }
 
   /** Drops the reports that name an unresponsive leader. Only a new notice can name it again. */
-  doubt(suspect: LeaderAt): boolean {
+  doubt(suspect: LeaderTerm): boolean {
     for (const report of [...this.#reports.values()]) {
       if (report.leader === suspect.member && report.term <= suspect.term) {
         this.#reports.set(report.sender, { ...report, leader: undefined });
@@ -74,8 +74,8 @@ export class LeaderView {
     return before?.member !== this.#leader?.member || before?.term !== this.#leader?.term;
   }
 
-  #findLeader(): LeaderAt | undefined {
-    let newest: LeaderAt | undefined;
+  #findLeader(): LeaderTerm | undefined {
+    let newest: LeaderTerm | undefined;
     let highestTerm = 0;
     for (const { term, leader } of this.#reports.values()) {
       highestTerm = Math.max(highestTerm, term);

@@ -1,5 +1,5 @@
 import type { Revision } from "@quorate/mvcc";
-import { headerRevisionOf } from "@quorate/protocol";
+import { decodeHeaderRevision } from "@quorate/protocol";
 import type { SeenRevision } from "@quorate/watch";
 import { decodeCompactRequest } from "@quorate/wire";
 
@@ -46,7 +46,7 @@ export class NewestRevision implements SeenRevision {
     // The last response that has a revision has the highest one.
     for (let index = results.length - 1; index >= 0; index -= 1) {
       const result = results[index]!;
-      const revision = result.ok ? headerRevisionOf(result.bytes) : 0;
+      const revision = result.ok ? decodeHeaderRevision(result.bytes) : 0;
       if (revision > 0) return this.record(revision, areHidden);
     }
   }

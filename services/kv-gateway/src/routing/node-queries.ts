@@ -45,7 +45,7 @@ export class NodeQueries {
     const subject = this.subjects.node(member, "status");
     requestPayload(this.transport, subject, STATUS_QUERY, { timeoutMs }, (result) => {
       if (result.kind !== "answer") done(undefined);
-      else done(NODE_STATUSES.valueIn(result) ?? tryDecode(decodeNodeStatus, result.payload));
+      else done(NODE_STATUSES.unpack(result) ?? tryDecode(decodeNodeStatus, result.payload));
     });
   }
 

@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { etcdserverpb } from "@quorate/protocol";
 import { NewestRevision } from "./newest-revision";
 import { batchCostHeaders } from "@quorate/wire";
@@ -423,14 +423,14 @@ describe("Proposer", () => {
 describe("the order of writes", () => {
   const valuesAt = ({ proposals }: ScriptedNode): string[] =>
     proposals.flatMap(({ commands }) =>
-      commands.map(({ bytes }) => textOf(etcdserverpb.PutRequest.decode(bytes).value)),
+      commands.map(({ bytes }) => decodeUtf8(etcdserverpb.PutRequest.decode(bytes).value)),
     );
   const batchesOf = (batchCallsMax: number) => ({ queue: { ...OPTIONS.queue, batchCallsMax } });
 
   it("stays when a former leader refuses several batches", () => {
     const { bench, proposer, leader, other } = start(batchesOf(1));
     leader.propose = () => refuse("not-leader", 6, other.options.member);
-    for (const value of "1234") proposer.tell(bench.putOf("host:1", "k", value).call);
+    for (const value of "1234") proposer.tell(bench.putFrom("host:1", "k", value).call);
     bench.time.advance(1000);
     expect(valuesAt(other)).toEqual(["1", "2", "3", "4"]);
   });
@@ -440,12 +440,12 @@ describe("the order of writes", () => {
     leader.propose = ({ sequence, commands }) =>
       sequence === 1 ? refuse("wrong-term", 0, undefined) : acceptAll(commands.length);
     const puts = [
-      bench.putOf("host:1", "k", "passed"),
-      bench.putOf("host:1", "other key", "a"),
-      bench.putOf("host:2", "k", "b"),
+      bench.putFrom("host:1", "k", "passed"),
+      bench.putFrom("host:1", "other key", "a"),
+      bench.putFrom("host:2", "k", "b"),
     ];
     for (const { call } of puts) proposer.tell(call);
-    bench.time.post(() => proposer.tell(bench.putOf("host:1", "k", "later").call));
+    bench.time.post(() => proposer.tell(bench.putFrom("host:1", "k", "later").call));
     bench.time.advance(1000);
     expect(valuesAt(leader).slice(3)).toEqual(["later", "a", "b"]);
     expect(puts[0]!.seen).toEqual({ code: "leader-changed", unknown: false });
@@ -456,7 +456,7 @@ describe("writes whose cost only their responses tell", () => {
   it("go one by one near a limit until one was cheap, and are checked when they are sent", () => {
     const { bench, proposer, leader } = start();
     const send = (count: number) => {
-      const puts = Array.from({ length: count }, () => bench.putOf("host:1", "k", ""));
+      const puts = Array.from({ length: count }, () => bench.putFrom("host:1", "k", ""));
       const lastCheck = () =>
         leader.proposals.length === 2 && count === 3 ? definite("quota-exceeded") : undefined;
       for (const { call } of puts)

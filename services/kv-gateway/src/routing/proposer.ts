@@ -35,10 +35,10 @@ import type { CommandTrace } from "@quorate/protocol";
 import type { RequestResult, Subscription } from "@quorate/transport";
 import {
   backlogHeaders,
-  batchCostOf,
-  isStaleAt,
+  readBatchCost,
+  stalePositionFilter,
   PROPOSALS,
-  staleCommandsOf,
+  readStaleCommands,
   type Refusal,
   type StaleCommands,
   type StampedCommands,
@@ -47,7 +47,7 @@ import { definite, staleWrite, unknownOutcome, type RequestFailure } from "../ca
 import type { WriteCall } from "../call/routed-call";
 import type { CallQueueOptions } from "./call-queue";
 import type { LeaderTracker } from "./leader-tracker";
-import type { LeaderAt, MemberId } from "./leader-view";
+import type { LeaderTerm, MemberId } from "./leader-view";
 import { decodeBatchResults, settleFromResult } from "./node-result";
 import type { TimeoutCause } from "./timeout-cause";
 import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sender";
@@ -80,11 +80,11 @@ export interface ProposerDependencies extends BatchDependencies {
 
 interface Batch {
   readonly calls: readonly WriteCall[];
-  readonly leader: LeaderAt;
+  readonly leader: LeaderTerm;
   readonly sentAt: Instant;
   readonly stamps: readonly StampedCommands[] | undefined;
   /** When another batch was refused while this one was in flight. This one will probably be refused too. */
-  doubtedAt: Instant | undefined;
+  suspectedAt: Instant | undefined;
 }
 
 /**
@@ -106,9 +106,9 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   readonly #probeTimer: DeadlineTimer;
   readonly #leaderChange: Subscription;
   /** The leader that refused the last batch. It gets no batch before `#retryTimer` expires. */
-  #refusedBy: LeaderAt | undefined;
+  #refusedBy: LeaderTerm | undefined;
   /** A leader that restarted during its term. It gets no more batches for that term. */
-  #restartedLeader: LeaderAt | undefined;
+  #restartedLeader: LeaderTerm | undefined;
 
   #sequence = 0;
   #lastSendSequence = 0;
@@ -143,7 +143,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   /** The epoch that the writes of the client library must have, if a leader is known. */
   get epoch(): string | undefined {
     const { leader } = this.dependencies.tracker;
-    return leader && this.#stamps.epochIn(leader.term);
+    return leader && this.#stamps.epochOfTerm(leader.term);
   }
 
   override tell(call: WriteCall): void {
@@ -161,7 +161,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   }
 
   protected lateFailure(call: WriteCall, isInFlight: boolean): RequestFailure {
-    const code = this.dependencies.timeoutCause.of(call.startedAt);
+    const code = this.dependencies.timeoutCause.classify(call.startedAt);
     return isInFlight ? unknownOutcome(code) : definite(code);
   }
 
@@ -170,7 +170,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     if (leader === undefined || isSameLeader(leader, this.#restartedLeader)) return;
     const now = this.dependencies.clock.now();
     for (const batch of this.inFlight) {
-      const since = batch.doubtedAt ?? (isSameLeader(batch.leader, leader) ? -Infinity : batch.sentAt);
+      const since = batch.suspectedAt ?? (isSameLeader(batch.leader, leader) ? -Infinity : batch.sentAt);
       if (since + REFUSAL_WAIT_MS_MAX > now) return this.#refusalTimer.setBy(since + REFUSAL_WAIT_MS_MAX);
     }
     // `#refusedBy` can change in the loop, because a transport may report "not sent" before `request` returns.
@@ -182,7 +182,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       if (taken.length === 0) return;
       // Calls that were sent before come first in a batch.
       if (taken[0]!.sendSequence > 0) for (const batch of this.inFlight) markUnsafeToResend(taken, batch.calls);
-      const epoch = this.#stamps.epochIn(leader.term);
+      const epoch = this.#stamps.epochOfTerm(leader.term);
       const calls = taken.filter((call) => this.#checkBeforeSend(call, epoch));
       if (calls.length > 0) this.#send(calls, leader, now);
     }
@@ -206,12 +206,12 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       if (other.calls[0]!.sendSequence < calls.at(-1)!.sendSequence) markUnsafeToResend(other.calls, calls);
   }
 
-  #send(calls: readonly WriteCall[], leader: LeaderAt, now: Instant): void {
+  #send(calls: readonly WriteCall[], leader: LeaderTerm, now: Instant): void {
     const { subjects, clock } = this.dependencies;
     invariant(calls.every(isUnsent), "a write is sent again only after a definite refusal");
     this.#sequence += 1;
-    const stamps = this.#stamps.ofProposal(calls, this.#sequence);
-    const batch: Batch = { calls, leader, sentAt: now, stamps, doubtedAt: undefined };
+    const stamps = this.#stamps.stampsForProposal(calls, this.#sequence);
+    const batch: Batch = { calls, leader, sentAt: now, stamps, suspectedAt: undefined };
     this.#lastSentAt = batch.sentAt;
     this.begin(batch);
     const subject = subjects.node(batch.leader.member, "propose");
@@ -236,8 +236,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     if (!this.inFlight.delete(batch)) return; // it has failed already
     switch (result.kind) {
       case "answer": {
-        this.#batchCostMax = batchCostOf(result.headers);
-        const stale = staleCommandsOf(result.headers);
+        this.#batchCostMax = readBatchCost(result.headers);
+        const stale = readStaleCommands(result.headers);
         const admitted = stale === undefined ? batch : this.#refuseStale(batch, stale);
         if (admitted.calls.length > 0) this.#settle(admitted, result.payload);
         break;
@@ -262,8 +262,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   #refuseStale(batch: Batch, stale: StaleCommands): Batch {
     const { term } = batch.leader;
     this.#stamps.learn(term, stale.generation);
-    const failure = staleWrite(this.#stamps.epochIn(term));
-    const isStale = isStaleAt(batch.stamps!, stale);
+    const failure = staleWrite(this.#stamps.epochOfTerm(term));
+    const isStale = stalePositionFilter(batch.stamps!, stale);
     for (const [index, call] of batch.calls.entries()) if (isStale(index)) call.fail(failure);
     return { ...batch, calls: batch.calls.filter((_, index) => !isStale(index)) };
   }
@@ -317,7 +317,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     for (const call of waiting) if (call.deadline <= now) this.fail(call, this.lateFailure(call, false));
     for (const call of unexpired) call.attempt = undefined;
     this.queue.putBack(unexpired);
-    for (const other of this.inFlight) other.doubtedAt ??= now;
+    for (const other of this.inFlight) other.suspectedAt ??= now;
     if (!isSameLeader(batch.leader, this.#refusedBy)) this.#retryTimer.cancel();
     this.#refusedBy = batch.leader;
     this.#retryTimer.setBy(now + this.#backOff.next());
@@ -378,11 +378,11 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   #failUnknown(batch: Batch, code: "timeout-connection-lost" | undefined): void {
     this.#markEarlierWrites(batch);
     for (const call of batch.calls) {
-      this.fail(call, unknownOutcome(code ?? this.dependencies.timeoutCause.of(call.startedAt)));
+      this.fail(call, unknownOutcome(code ?? this.dependencies.timeoutCause.classify(call.startedAt)));
     }
   }
 
-  #countInFlightTo(leader: LeaderAt, now: Instant): number {
+  #countInFlightTo(leader: LeaderTerm, now: Instant): number {
     const lostBefore = Math.min(this.#lastCompletedSentAt, now - LOST_BATCH_MS);
     let count = 0;
     for (const batch of this.inFlight)
@@ -399,7 +399,7 @@ function isUnsent({ attempt }: WriteCall): boolean {
   return attempt === undefined;
 }
 
-function isSameLeader(leader: LeaderAt, other: LeaderAt | undefined): boolean {
+function isSameLeader(leader: LeaderTerm, other: LeaderTerm | undefined): boolean {
   return leader.member === other?.member && leader.term === other.term;
 }
 

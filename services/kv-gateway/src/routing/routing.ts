@@ -8,7 +8,7 @@ import { LeaderContact } from "./leader-contact";
 import { LeaderRequests } from "./leader-requests";
 import { LeaderTarget, ReadTargets, type ReadPreference, type ReadTargetsOptions } from "./read-targets";
 import { LeaderTracker } from "./leader-tracker";
-import type { LeaderAt, MemberId } from "./leader-view";
+import type { LeaderTerm, MemberId } from "./leader-view";
 import { MemberDirectory } from "./member-directory";
 import { NewestRevision } from "./newest-revision";
 import { NodeQueries } from "./node-queries";
@@ -156,7 +156,7 @@ export class Routing {
       this.leaderState,
       this.offers,
     ];
-    let formerLeader: LeaderAt | undefined;
+    let formerLeader: LeaderTerm | undefined;
     tracker.onChange(() => {
       const { leader } = tracker;
       if (leader === undefined || leader.term === formerLeader?.term) return;

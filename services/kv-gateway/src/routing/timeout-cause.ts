@@ -26,7 +26,7 @@ export class TimeoutCause {
    * Returns "leader failed" if the request started less than two election timeouts before the current leader was elected. Returns
    * "connection lost" if the connection to the broker was down after the request started. Otherwise it is a plain timeout.
    */
-  of(startedAt: Instant): FailureCode {
+  classify(startedAt: Instant): FailureCode {
     const electedAt = this.tracker.newest?.since;
     if (electedAt !== undefined && startedAt < electedAt && startedAt > electedAt - 2 * this.electionTimeoutMs) {
       return "timeout-leader-failed";

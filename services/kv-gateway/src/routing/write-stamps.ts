@@ -11,7 +11,7 @@ export class WriteStamps {
   readonly #lastProposals = new WeakMap<WriteStamp, number>();
 
   /** Returns the epoch of the leader of this term. */
-  epochIn(term: number): string {
+  epochOfTerm(term: number): string {
     if (term !== this.#term) this.learn(term, 0);
     return this.#epoch;
   }
@@ -27,7 +27,7 @@ export class WriteStamps {
    *
    * @param calls Their stamps have the epoch that {@link epochOfTerm} has last returned.
    */
-  ofProposal(calls: readonly WriteCall[], proposal: number): StampedCommands[] | undefined {
+  stampsForProposal(calls: readonly WriteCall[], proposal: number): StampedCommands[] | undefined {
     let stamps: StampedCommands[] | undefined;
     for (let position = 0, count; position < calls.length; position += count) {
       const { stamp } = calls[position]!;

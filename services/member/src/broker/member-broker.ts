@@ -2,7 +2,7 @@ import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Timer } from "@quorate/base";
 import { memoryBudget, processMemory } from "@quorate/memory";
-import { isEncryptedUrl, tlsOptionsOf } from "@quorate/options";
+import { isEncryptedUrl, toTlsOptions } from "@quorate/options";
 import { EXIT } from "@quorate/raft-node";
 import { findNatsServer, freePort, natsServerInstallation } from "@quorate/programs";
 import {
@@ -11,7 +11,7 @@ import {
   directRoutes,
   openPeerUrls,
   peerWeaknesses,
-  reasonInFiles,
+  reasonForRelayInFiles,
   reasonForRelay,
   relayedRoutes,
   withApplications,
@@ -27,7 +27,7 @@ import { parseClusterName } from "@quorate/protocol";
 import { openFilesMax, type Logger } from "@quorate/telemetry";
 import type { DirectLinkProvider } from "@quorate/transport";
 import { writeBrokerConfig } from "../folder/broker-files";
-import { serverNameOf, type BrokerTitle } from "../joining/broker-names";
+import { formatServerName, type BrokerTitle } from "../joining/broker-names";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import { applicationUrls, natsWeaknesses } from "../options/nats-access";
@@ -101,7 +101,7 @@ export async function startMemberBroker(
   const config = writeBrokerConfig(
     settings.dataDir,
     {
-      name: serverNameOf({ ...dependencies.title, member: options.name }),
+      name: formatServerName({ ...dependencies.title, member: options.name }),
       cluster: options.cluster,
       listenUrl: options.listenNatsUrl,
       advertisedUrl: natsProxy?.announcedUrl({
@@ -211,7 +211,7 @@ function createNatsProxy(
   const needsSecret = options.natsAdmits === "with-secret";
   const proxyOptions = { url, brokerUrl, needsSecret, inboxes, sharesInboxes: options.natsInboxes === "shared" };
   if (!isEncryptedUrl(url)) return new NatsEntrance({ ...proxyOptions, tls: undefined }, { logger });
-  const tls = tlsOptionsOf({
+  const tls = toTlsOptions({
     ...options,
     // The gateway then finds this certificate.
     autoTlsDirectory: autoTlsDirectoryOf(options),
@@ -248,7 +248,7 @@ async function createRoutes(
   const others = known.filter((url) => !avoided.includes(url));
   for (const { url, text, remedy } of peerWeaknesses(options))
     logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
-  const reason = reasonForRelay(options, known) ?? reasonInFiles(options);
+  const reason = reasonForRelay(options, known) ?? reasonForRelayInFiles(options);
   if (reason === undefined) return directRoutes(options, { advertised, others }, { logger });
   logger.info("this process connects the members' brokers, which costs more processor time", { reason });
   const directory = join(settings.dataDir, "broker");

@@ -30,7 +30,7 @@ describe("NatsPorts", () => {
     const own = await start();
     const urls = [own, ...others].flatMap(({ access }) => [access.natsEntranceUrl, access.listenNatsUrl]);
     expect(new Set(urls).size).toBe(8);
-    own.ports.inUse();
+    own.ports.commit();
     for (const { ports } of others) ports[Symbol.dispose](); // lower ports are free again
     const next = await start();
     next.ports[Symbol.dispose]();

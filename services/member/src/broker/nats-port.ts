@@ -42,7 +42,7 @@ export class NatsPorts implements Disposable {
   }
 
   /** Stores the ports for the next start, and releases their reservations. Call this once the broker listens. */
-  inUse(): void {
+  commit(): void {
     for (const [file, port] of this.#chosen) writeFileSync(this.#path(file), `${port}\n`);
     this[Symbol.dispose]();
   }

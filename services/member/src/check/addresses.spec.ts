@@ -3,7 +3,7 @@ import { parseGatewayOptions } from "@quorate/kv-gateway";
 import { testCertificate, testKey } from "@quorate/testing";
 import { checkAddresses, checkOpenAddresses } from "./addresses";
 import { parseMemberOptions } from "../options/member-options";
-import { planOfGateway, planOfMember } from "./check-plan";
+import { gatewayCheckPlan, memberCheckPlan } from "./check-plan";
 import { checkTakeover } from "./check-takeover";
 
 describe("checkAddresses", () => {
@@ -25,9 +25,9 @@ describe("checkAddresses", () => {
 
   it("gets a gateway's address for HTTP clients", () => {
     const [flag, given] = ["--listen-client-http-urls", "http://0.0.0.0:8080"];
-    const { listens, open } = planOfGateway(parseGatewayOptions(["--cluster=c", flag, given], {}));
+    const { listens, open } = gatewayCheckPlan(parseGatewayOptions(["--cluster=c", flag, given], {}));
     expect(listens).toContainEqual({ flag, url: given });
-    expect(open).toContainEqual({ flag, url: given, isFor: "clients" });
+    expect(open).toContainEqual({ flag, url: given, audience: "clients" });
   });
 
   it("checks the broker's address before a takeover, unless the member chooses the port", async () => {
@@ -69,7 +69,7 @@ const FILES = [
 describe("checkOpenAddresses", () => {
   function found(...argv: readonly string[]): string[] {
     const { options } = parseMemberOptions(["--name=m1", ...argv], {});
-    return checkOpenAddresses(planOfMember(options).open).map(({ subject, text }) => `${subject} ${text}`);
+    return checkOpenAddresses(memberCheckPlan(options).open).map(({ subject, text }) => `${subject} ${text}`);
   }
   const listening = (scheme: string, nats: string): string[] => [
     ...[

@@ -1,7 +1,7 @@
 import { ensureFree, ListenError } from "@quorate/http-server";
 import { failure, ok, parseListenUrl, socketPathOf, warning, type Finding } from "@quorate/options";
-import { type PlannedAddress, type OpenAddress, planOfMember } from "./check-plan";
-import { listenerOf } from "./listener";
+import { type PlannedAddress, type OpenAddress, memberCheckPlan } from "./check-plan";
+import { findListeningProcess } from "./listener";
 import type { MemberOptions } from "../options/member-options";
 
 /**
@@ -34,7 +34,7 @@ export async function checkAddresses(
 }
 
 function addressInUseFinding(flag: string, url: string, ownCommand: string | undefined): Finding {
-  const listener = socketPathOf(url) === undefined ? listenerOf(parseListenUrl(url).port) : undefined;
+  const listener = socketPathOf(url) === undefined ? findListeningProcess(parseListenUrl(url).port) : undefined;
   const owner = listener === undefined ? "another process" : `process ${listener.pid} (${listener.command})`;
   if (listener !== undefined && ownCommand !== undefined && listener.command.includes(ownCommand))
     return warning(flag, {
@@ -61,7 +61,7 @@ async function listenProblem(url: string): Promise<string | undefined> {
 
 /** Warns about each address that anyone who reaches it may use. Whether the cluster has users is known only once it runs. */
 export function checkOpenAddresses(open: readonly OpenAddress[]): Finding[] {
-  return open.map(({ flag, url, isFor }) =>
+  return open.map(({ flag, url, audience: isFor }) =>
     isFor === "members"
       ? warning(flag, {
           text: `${url} is INSECURE: whoever reaches it can act as a member of the cluster`,
@@ -87,7 +87,7 @@ class OwnAddressError extends Error {
  * @throws {OwnAddressError} The message names each address that can't be used, with its flag.
  */
 export async function checkOwnAddresses(options: MemberOptions): Promise<void> {
-  const findings = await checkAddresses(planOfMember(options).listens, undefined);
+  const findings = await checkAddresses(memberCheckPlan(options).listens, undefined);
   const problems = findings.filter(({ state }) => state === "error");
   if (problems.length === 0) return;
   throw new OwnAddressError(

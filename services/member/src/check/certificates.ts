@@ -2,7 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
 import { CERTIFICATE_DAYS_MIN } from "@quorate/inspection";
 import { failure, ok, warning, type Finding } from "@quorate/options";
-import { certificatesIn, isForHost, readTlsFiles, TlsFilesError, trialHandshake } from "@quorate/tls";
+import { parseCertificates, isForHost, readTlsFiles, TlsFilesError, trialHandshake } from "@quorate/tls";
 import type { PlannedCertificate } from "./check-plan";
 import { filesFinding } from "./finding";
 
@@ -19,7 +19,7 @@ export async function checkCertificate(planned: PlannedCertificate, nowMs: numbe
   try {
     const { cert, ca = [] } = readTlsFiles(files);
     if (cert === undefined) return [];
-    const [leaf, ...authorities] = certificatesIn(Buffer.from([cert, ...ca].join("")));
+    const [leaf, ...authorities] = parseCertificates(Buffer.from([cert, ...ca].join("")));
     const validity = validityFinding(flag, leaf!, nowMs);
     const problems = [
       validity,

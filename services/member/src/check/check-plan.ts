@@ -2,7 +2,7 @@ import { openAddresses, type GatewayProcessOptions } from "@quorate/kv-gateway";
 import { isEncryptedUrl, parseListenUrl, type TlsSettings } from "@quorate/options";
 import type { BrokerSettings } from "@quorate/transport-nats";
 import type { AllowedNames, TlsFiles } from "@quorate/tls";
-import { storeOptionsOf, type GivenNodeOptions } from "@quorate/raft-node";
+import { parseStoreOptions, type GivenNodeOptions } from "@quorate/raft-node";
 import type { FanoutProcessOptions } from "@quorate/watch-fanout";
 import {
   usesGeneratedCertificates,
@@ -29,7 +29,7 @@ export interface PlannedAddress {
 /** An address that other machines can reach without a certificate. */
 export interface OpenAddress extends PlannedAddress {
   /** Who connects there. Only clients can also be kept out by authentication. */
-  readonly isFor: "clients" | "members";
+  readonly audience: "clients" | "members";
 }
 
 /** The files of a listener, or of the connections to other members. */
@@ -79,7 +79,7 @@ export interface PlannedData {
   readonly given?: MemberDirectoryOptions;
 }
 
-export function planOfMember(options: MemberOptions): CheckPlan {
+export function memberCheckPlan(options: MemberOptions): CheckPlan {
   const { name, cluster, listenClientUrls, natsUrl, initialCluster } = options;
   const settings = memberSettingsOf(options);
   const startsBroker = natsUrl === undefined;
@@ -90,7 +90,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
     data: {
       dir: settings.dataDir,
       nodeDir: settings.nodeDir,
-      quotaBytes: storeOptionsOf(options).quotaBytes,
+      quotaBytes: parseStoreOptions(options).quotaBytes,
       member: { name, cluster: options.forceNewCluster ? cluster : (options.givenCluster ?? cluster) },
       given: { ...options, directory: givenDirectory(options) },
     },
@@ -122,7 +122,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
       ...(startsBroker ? openPeerUrls(options) : []).map((url): OpenAddress => ({
         flag: "--listen-peer-urls",
         url,
-        isFor: "members",
+        audience: "members",
       })),
     ],
     brokers: natsUrl ?? [],
@@ -135,19 +135,19 @@ export function planOfMember(options: MemberOptions): CheckPlan {
   };
 }
 
-export function planOfNode(options: GivenNodeOptions): CheckPlan {
+export function nodeCheckPlan(options: GivenNodeOptions): CheckPlan {
   const { dataDir, quotaBytes, initialCluster } = options;
   return {
-    ...planOfService("raft-node", options),
+    ...serviceCheckPlan("raft-node", options),
     data: { dir: dataDir, nodeDir: dataDir, quotaBytes, member: undefined },
     voters: initialCluster.length > 0 ? initialCluster.length : undefined,
     witness: options.witness,
   };
 }
 
-export function planOfGateway(options: GatewayProcessOptions): CheckPlan {
+export function gatewayCheckPlan(options: GatewayProcessOptions): CheckPlan {
   return {
-    ...planOfService("kv-gateway", options),
+    ...serviceCheckPlan("kv-gateway", options),
     listens: [
       ...addresses("--listen-client-urls", options.listenClientUrls),
       ...addresses("--listen-client-http-urls", options.listenClientHttpUrls),
@@ -169,7 +169,7 @@ export function planOfGateway(options: GatewayProcessOptions): CheckPlan {
 }
 
 /** Returns the plan of a service that serves only health and metrics pages, and stores nothing. */
-export function planOfService(
+export function serviceCheckPlan(
   service: CheckPlan["service"],
   options: TlsSettings &
     BrokerSettings &
@@ -191,7 +191,7 @@ export function planOfService(
 }
 
 function openToClients(flag: string, urls: readonly string[] | undefined, tls: TlsSettings): OpenAddress[] {
-  return openAddresses(urls ?? [], tls).map((url) => ({ flag, url, isFor: "clients" }));
+  return openAddresses(urls ?? [], tls).map((url) => ({ flag, url, audience: "clients" }));
 }
 
 function addresses(flag: string, urls: readonly string[] | undefined): PlannedAddress[] {

@@ -1,16 +1,16 @@
 import { messageOf } from "@quorate/base";
 import { givenDirectory } from "@quorate/member-folder";
-import { failure, fileSystemOf, mebibytes, ok, warning, type Finding } from "@quorate/options";
-import { storeOptionsOf } from "@quorate/raft-node";
+import { failure, inspectFileSystem, mebibytes, ok, warning, type Finding } from "@quorate/options";
+import { parseStoreOptions } from "@quorate/raft-node";
 import { checkAddresses } from "./addresses";
-import { planOfMember } from "./check-plan";
+import { memberCheckPlan } from "./check-plan";
 import { checkPeerFiles } from "./peers";
 import { checkCertificates, checkPrograms, withoutRepeats } from "./run-checks";
 import { checkWritable } from "./data-directory";
 import type { MemberOptions } from "../options/member-options";
 import type { EtcdDirectory } from "../takeover/etcd-folder";
 import type { EtcdStore } from "../takeover/etcd-store";
-import { refusalsOf } from "../takeover/left-by-etcd";
+import { takeoverRefusals } from "../takeover/left-by-etcd";
 import { directoryToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } from "../takeover/prepare";
 import { HALF_MADE, judgePrepared, type PreparedVerdict } from "../takeover/prepared-record";
 
@@ -33,7 +33,7 @@ interface ConversionCost {
 
 /** Checks whether a member with these options could take over the etcd on this machine, and what that would cost. Changes nothing. Checks of the machine and the addresses are reported only if they fail. */
 export async function checkTakeover(options: MemberOptions): Promise<Finding[]> {
-  const plan = planOfMember(options);
+  const plan = memberCheckPlan(options);
   const { findings, isRunning } = await checkDirectory(options);
   const certificates = [
     ...(await checkCertificates(plan)),
@@ -87,7 +87,7 @@ function etcdDataFindings(
   const now = copied > 0 ? `, ${Math.round(SWITCH_SECONDS + remaining.seconds)} s with what is prepared now` : "";
   return [
     ok("data of etcd", `${String(etcd)}, ${isRunning ? "running" : "stopped"}: ${summary}`),
-    ...refusalsOf(etcd).map((why) => {
+    ...takeoverRefusals(etcd).map((why) => {
       const [, text = why, remedy = ""] =
         /^(.*?)\.(?: Nothing was changed\.)?(?: ([A-Z].*))?$/s.exec(why) ?? [];
       return failure("refused", {
@@ -97,7 +97,7 @@ function etcdDataFindings(
     }),
     ...checkWritable(directory),
     diskSpaceFinding(directory, remaining.bytes),
-    ...quotaFindings(all.bytes, storeOptionsOf(options).quotaBytes),
+    ...quotaFindings(all.bytes, parseStoreOptions(options).quotaBytes),
     preparedFinding(verdict, revision),
     ok(
       "outage",
@@ -124,7 +124,7 @@ function estimateCost({ reader: { meta }, history, revision }: EtcdStore): Conve
 }
 
 function diskSpaceFinding(directory: string, bytes: number): Finding {
-  const { freeBytes } = fileSystemOf(directory);
+  const { freeBytes } = inspectFileSystem(directory);
   const needed = DISK_SPACE_FACTOR * bytes + FREE_BYTES_MIN;
   const text = `up to ${mebibytes(needed)} more are needed, and ${mebibytes(freeBytes)} are free`;
   if (freeBytes >= needed) return ok("room", text);

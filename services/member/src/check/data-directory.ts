@@ -3,11 +3,11 @@ import { accessSync, constants, existsSync, readdirSync, statSync } from "node:f
 import { join } from "node:path";
 import { messageOf, hasErrorCode } from "@quorate/base";
 import { DIRECTORY_CHANGE_TEXTS } from "@quorate/lifecycle";
-import { explainFence, fenceOf, readMember, anchorOf } from "@quorate/member-folder";
+import { explainFence, readFence, readMember, readAnchor } from "@quorate/member-folder";
 import {
   failure,
   fileSystemAdvice,
-  fileSystemOf,
+  inspectFileSystem,
   freeSpaceAdvice,
   mebibytes,
   ok,
@@ -15,7 +15,7 @@ import {
   warning,
   type Finding,
 } from "@quorate/options";
-import { problemTextIn, verdictOn, type MemberDirectoryOptions } from "../takeover/folder-facts";
+import { describeDirectoryProblem, verdictOn, type MemberDirectoryOptions } from "../takeover/folder-facts";
 import type { PlannedData } from "./check-plan";
 
 const SUBJECT = "data directory";
@@ -23,7 +23,7 @@ const SUBJECT = "data directory";
 /** Checks the directory's permissions, contents, file system and free space. */
 export function checkDataDirectory(data: PlannedData): Finding[] {
   const { dir, quotaBytes } = data;
-  const fileSystem = fileSystemOf(dir);
+  const fileSystem = inspectFileSystem(dir);
   const { path, kind, freeBytes } = fileSystem;
   const unwritable = checkWritable(dir);
   if (unwritable.length > 0) return unwritable;
@@ -49,7 +49,7 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
  * @returns Only a failure.
  */
 export function checkWritable(dir: string): Finding[] {
-  const { path } = fileSystemOf(dir);
+  const { path } = inspectFileSystem(dir);
   try {
     accessSync(path, constants.W_OK | constants.X_OK);
   } catch (error) {
@@ -76,7 +76,7 @@ function directoryChangeFindings(options: MemberDirectoryOptions): Finding[] | u
   try {
     const verdict = verdictOn(options);
     if (verdict.kind === "refused")
-      return [failure(SUBJECT, { text: problemTextIn(options.directory, verdict.problem), remedy })];
+      return [failure(SUBJECT, { text: describeDirectoryProblem(options.directory, verdict.problem), remedy })];
     if (verdict.kind !== "outdated") return undefined;
     const text = `in ${options.directory}, ${DIRECTORY_CHANGE_TEXTS[verdict.change]}, so the next start leaves the former data behind`;
     return [warning(SUBJECT, { text, remedy: "If that is not meant, put the former member/ back." })];
@@ -86,7 +86,7 @@ function directoryChangeFindings(options: MemberDirectoryOptions): Finding[] | u
 }
 
 function contentFindings({ dir, nodeDir, member }: PlannedData): Finding[] {
-  const fence = fenceOf(nodeDir);
+  const fence = readFence(nodeDir);
   if (fence !== undefined)
     return [
       failure(SUBJECT, {
@@ -121,7 +121,7 @@ function contentFindings({ dir, nodeDir, member }: PlannedData): Finding[] {
 
 /** An operator with several old copies needs the end of each log: the best copy has the highest term, then the highest index. */
 function describeLogEnd(nodeDir: string): string {
-  const end = anchorOf(nodeDir)?.last;
+  const end = readAnchor(nodeDir)?.last;
   return end === undefined ? "" : `: its log ends with entry ${end.index} of term ${end.term}`;
 }
 

@@ -9,7 +9,7 @@ export interface Listener {
 const TCP_STATE_LISTEN = "0A";
 
 /** Returns the process that listens on a TCP port. Works only on Linux, and only for processes that this user may inspect. */
-export function listenerOf(port: number): Listener | undefined {
+export function findListeningProcess(port: number): Listener | undefined {
   try {
     const sockets = new Set(["/proc/net/tcp", "/proc/net/tcp6"].flatMap((table) => inodesOf(table, port)));
     if (sockets.size === 0) return undefined;

@@ -1,5 +1,5 @@
 import { messageOf } from "@quorate/base";
-import { ServerInfoReader, reasonInFiles, reasonForRelay, type PeerOptions } from "@quorate/broker";
+import { ServerInfoReader, reasonForRelayInFiles, reasonForRelay, type PeerOptions } from "@quorate/broker";
 import { ok, warning, type Finding } from "@quorate/options";
 import { TlsFilesError } from "@quorate/tls";
 import { filesFinding, RESPONSE_TIMEOUT_MS } from "./finding";
@@ -31,7 +31,7 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
   const fileFindings = checkPeerFiles({ urls, options });
   if (fileFindings.length > 0) return fileFindings;
   const serverInfoReader = new ServerInfoReader(options, urls);
-  const results = await Promise.all(urls.map((url) => serverInfoReader.of(url, RESPONSE_TIMEOUT_MS)));
+  const results = await Promise.all(urls.map((url) => serverInfoReader.read(url, RESPONSE_TIMEOUT_MS)));
   const problems = results.map((result) => ("server" in result ? undefined : result));
   const isUnreachable = (problem: NodeJS.ErrnoException | undefined): boolean => UNREACHABLE_CODES.has(problem?.code ?? "");
   if (urls.length > 0 && problems.every(isUnreachable))
@@ -59,7 +59,7 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
 /** Reads the files for connections to the other members. @returns Only failures. */
 export function checkPeerFiles({ urls, options }: PlannedPeers): Finding[] {
   try {
-    if (reasonForRelay(options, urls) === undefined) reasonInFiles(options);
+    if (reasonForRelay(options, urls) === undefined) reasonForRelayInFiles(options);
     void new ServerInfoReader(options, urls);
     return [];
   } catch (error) {

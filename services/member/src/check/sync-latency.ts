@@ -2,7 +2,7 @@
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@quorate/base";
-import { failure, fileSystemOf, ok, warning, type Finding } from "@quorate/options";
+import { failure, inspectFileSystem, ok, warning, type Finding } from "@quorate/options";
 
 /** Size of each write. etcd's documentation on hardware measures disks with fio and the same size. */
 const BLOCK_BYTES = 2300;
@@ -12,7 +12,7 @@ const P99_MS_MAX = 10;
 
 /** Measures the sync latency of the data directory's disk. @param durationMs Longest time for the measurement, in milliseconds. */
 export function checkSyncLatency(dataDir: string, durationMs: number): Finding {
-  const path = join(fileSystemOf(dataDir).path, `.quorate-check-${process.pid}`);
+  const path = join(inspectFileSystem(dataDir).path, `.quorate-check-${process.pid}`);
   try {
     const times = measure(path, durationMs);
     const median = quantile(times, 0.5);

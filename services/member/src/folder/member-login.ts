@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { ownDirectoryIn, readMember } from "@quorate/member-folder";
+import { resolveMemberDirectory, readMember } from "@quorate/member-folder";
 import { brokerCredentialsPath } from "./broker-files";
 
 /** The flags by which a command reaches the cluster of a member on this machine. */
@@ -53,7 +53,7 @@ export function memberLogin(
   user: MemberUser = "admin",
   address: "public" | "inner" = "public",
 ): MemberLogin | undefined {
-  const dataDir = ownDirectoryIn(directory);
+  const dataDir = resolveMemberDirectory(directory);
   try {
     const config = readFileSync(join(dataDir, "broker", "nats-server.conf"), "utf8");
     const proxyMatch = address === "public" ? /^# entrance: nats:\/\/(.*)$/m.exec(config) : null;

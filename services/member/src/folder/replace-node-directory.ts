@@ -2,13 +2,13 @@ import { rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { BOOTSTRAP_FILE, freeFormerName, RECORD_FILE, moveInto } from "@quorate/member-folder";
-import { namesIn } from "@quorate/options";
+import { listDataDirectory } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 
 /** Replaces `member/` with an initial member's staged data. An initial member that is killed before the rename is like one that has lost its disk. */
 export async function replaceNodeDirectory(nodeDir: string, staged: string, logger: Logger): Promise<void> {
   const dataDir = dirname(nodeDir);
-  if (namesIn(nodeDir).every((file) => [RECORD_FILE, BOOTSTRAP_FILE].includes(file)))
+  if (listDataDirectory(nodeDir).every((file) => [RECORD_FILE, BOOTSTRAP_FILE].includes(file)))
     await rm(nodeDir, { recursive: true });
   else {
     const path = join(dataDir, freeFormerName(dataDir));

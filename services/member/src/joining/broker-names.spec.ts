@@ -1,5 +1,5 @@
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
-import { brokerNameOf, sideReportIn, sideReportNameOf, serverNameOf, titleIn } from "./broker-names";
+import { parseBrokerName, parseSideReport, encodeSideReport, formatServerName, parseServerName } from "./broker-names";
 
 it("a broker's name tells other clusters how its own began", () => {
   const fork = { term: 2, index: 10, revision: 6 };
@@ -8,14 +8,14 @@ it("a broker's name tells other clusters how its own began", () => {
     { clusterId: 7n, replacedAt: 4000 },
   ];
   const title = { member: "m1", ancestors };
-  expect(titleIn(serverNameOf(title) + PRIVATE_BROKER_SUFFIX)).toEqual(title);
+  expect(parseServerName(formatServerName(title) + PRIVATE_BROKER_SUFFIX)).toEqual(title);
 });
 
 it("a side report survives as a name, which is that of no cluster", () => {
   const report = { state: "outlived", from: 8n, about: 0xffn, orderedAt: 1_800_000_000_000 } as const;
-  expect(sideReportIn(sideReportNameOf(report))).toEqual(report);
-  expect(brokerNameOf(sideReportNameOf(report))).toBeUndefined();
-  expect(sideReportIn("claim~later~8~9~1")).toBeUndefined();
+  expect(parseSideReport(encodeSideReport(report))).toEqual(report);
+  expect(parseBrokerName(encodeSideReport(report))).toBeUndefined();
+  expect(parseSideReport("claim~later~8~9~1")).toBeUndefined();
 });
 
 it.each([
@@ -25,6 +25,6 @@ it.each([
   ["used", "claim~used~8~ff~5000"],
 ] as const)("the state %s is sent as %s, which released builds read", (state, name) => {
   const report = { state, from: 8n, about: 0xffn, orderedAt: 5000 };
-  expect(sideReportNameOf(report)).toBe(name);
-  expect(sideReportIn(name)).toEqual(report);
+  expect(encodeSideReport(report)).toBe(name);
+  expect(parseSideReport(name)).toEqual(report);
 });

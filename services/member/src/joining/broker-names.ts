@@ -23,19 +23,19 @@ export function cloneNameOf(brokerCluster: string): string {
 }
 
 /** Encodes a split-brain report as the broker cluster name with which a member dials the other cluster. */
-export function sideReportNameOf({ state, from, about, orderedAt }: SideReport): string {
+export function encodeSideReport({ state, from, about, orderedAt }: SideReport): string {
   return ["claim", SIDE_STATE_NAMES[state], hexId(from), hexId(about), orderedAt].join("~");
 }
 
-/** The reverse of {@link sideReportNameOf}. */
-export function sideReportIn(name: string): SideReport | undefined {
+/** The reverse of {@link encodeSideReport}. */
+export function parseSideReport(name: string): SideReport | undefined {
   const [, stateName, from, about, orderedAt] = SIDE_REPORT.exec(name) ?? [];
   const state = parseSideState(stateName);
   return state && { state, from: parseHexId(from!), about: parseHexId(about!), orderedAt: Number(orderedAt) };
 }
 
 /** The reverse of `brokerClusterOf`. @returns `undefined` if no member names its broker like this. */
-export function brokerNameOf(brokerCluster: string): BrokerName | undefined {
+export function parseBrokerName(brokerCluster: string): BrokerName | undefined {
   const cluster = BROKER_CLUSTER.exec(brokerCluster)?.[1];
   return cluster === undefined ? undefined : { cluster, brokerCluster };
 }
@@ -49,14 +49,14 @@ export interface BrokerTitle {
   readonly etcdClusterId?: bigint | undefined;
 }
 
-export function serverNameOf({ member, ancestors, etcdClusterId }: BrokerTitle): string {
+export function formatServerName({ member, ancestors, etcdClusterId }: BrokerTitle): string {
   return (
     member + ancestorsTag(ancestors) + (etcdClusterId === undefined ? "" : `.etcd-${hexId(etcdClusterId)}.`)
   );
 }
 
 /** The reverse of {@link formatServerName}, for the name as a broker reports it. */
-export function titleIn(serverName: string): BrokerTitle {
+export function parseServerName(serverName: string): BrokerTitle {
   const etcdId = LAST_ETCD_TAG.exec(serverName)?.[1];
   return {
     member: unescape(serverName.replace(TAGS, "")),

@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import { randomClusterId } from "@quorate/member-folder";
-import { brokerClusterOf, brokerNameOf, serverNameOf, titleIn } from "./broker-names";
+import { brokerClusterOf, parseBrokerName, formatServerName, parseServerName } from "./broker-names";
 import { OtherNameError, SharedName } from "./shared-name";
 
 /** Returns the name to which a member of the etcd cluster 7 goes over: at once, and after three seconds. */
@@ -9,11 +9,11 @@ async function namesOf(own: string, peer: string, { clusterId = 7n, gaveUpPrefer
   const serverInfo = Promise.resolve({
     cluster: peer,
     id: "broker",
-    server: serverNameOf({ member: "m2", ancestors: [], etcdClusterId: clusterId }),
+    server: formatServerName({ member: "m2", ancestors: [], etcdClusterId: clusterId }),
   });
   using name = new SharedName(
     { cluster: own, clusterId: 7n, peerUrls: ["http://m2:2380"], gaveUpPreferredName },
-    { serverInfos: { of: () => serverInfo }, clock },
+    { serverInfos: { read: () => serverInfo }, clock },
   );
   await serverInfo;
   return [0, 3000].map((ms) => {
@@ -42,7 +42,7 @@ describe("the name by which brokers know each other", () => {
   it("has the cluster's id only after --force-new-cluster with the same token", () => {
     const forced = randomClusterId(true);
     expect(brokerClusterOf("prod", forced)).toBe(`prod~${forced.toString(16)}`);
-    expect(brokerNameOf(brokerClusterOf("prod", forced))?.cluster).toBe("prod");
+    expect(parseBrokerName(brokerClusterOf("prod", forced))?.cluster).toBe("prod");
     expect(brokerClusterOf("prod", 0x1933b2ecef7efad7n)).toBe("prod");
   });
 
@@ -51,7 +51,7 @@ describe("the name by which brokers know each other", () => {
   });
 
   it("is refused if it would change subjects or the broker's configuration", () => {
-    expect(["", "a.>", 'a"\n', "a~x"].map(brokerNameOf)).toEqual(Array(4).fill(undefined));
+    expect(["", "a.>", 'a"\n', "a~x"].map(parseBrokerName)).toEqual(Array(4).fill(undefined));
   });
 });
 
@@ -62,21 +62,21 @@ describe("the name of a recovered member's broker", () => {
   ];
 
   it("carries the ancestors, with their ids first", () => {
-    const name = serverNameOf({ member: "m1", ancestors, etcdClusterId: 1n });
-    expect(titleIn(`${name}-private`)).toEqual({ member: "m1", ancestors, etcdClusterId: 1n });
+    const name = formatServerName({ member: "m1", ancestors, etcdClusterId: 1n });
+    expect(parseServerName(`${name}-private`)).toEqual({ member: "m1", ancestors, etcdClusterId: 1n });
     expect(name).toContain(".after-a1_b2.");
   });
 
   it.each(
     [{ ancestors: [] }, { ancestors }, { ancestors: [], etcdClusterId: 1n }].map((title) =>
-      serverNameOf({ member: "", ...title }),
+      formatServerName({ member: "", ...title }),
     ),
   )("begins with the member's name, before %p", (tag) => {
-    expect(titleIn(`${encodeURIComponent(`ü.etcd-0.svc${tag}`)}-private`).member).toBe("ü.etcd-0.svc");
+    expect(parseServerName(`${encodeURIComponent(`ü.etcd-0.svc${tag}`)}-private`).member).toBe("ü.etcd-0.svc");
   });
 
   it("is understood without the details of the ancestors", () => {
-    expect(titleIn("m1.after-a1.-private").ancestors).toEqual([{ clusterId: 0xa1n }]);
-    expect(titleIn("m1").ancestors).toEqual([]);
+    expect(parseServerName("m1.after-a1.-private").ancestors).toEqual([{ clusterId: 0xa1n }]);
+    expect(parseServerName("m1").ancestors).toEqual([]);
   });
 });

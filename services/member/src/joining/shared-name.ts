@@ -1,7 +1,7 @@
 import { pause, type Clock } from "@quorate/base";
 import type { ServerInfoReader } from "@quorate/broker";
 import { MEMBER_OPTIONS } from "../options/member-option-definitions";
-import { brokerNameOf, titleIn } from "./broker-names";
+import { parseBrokerName, parseServerName } from "./broker-names";
 
 /** The other members of a takeover use another cluster name. This member must start again with that name. */
 export class OtherNameError extends Error {
@@ -38,7 +38,7 @@ export class SharedName implements Disposable {
 
   constructor(
     private readonly options: SharedNameOptions,
-    private readonly dependencies: { readonly serverInfos: Pick<ServerInfoReader, "of">; readonly clock: Clock },
+    private readonly dependencies: { readonly serverInfos: Pick<ServerInfoReader, "read">; readonly clock: Clock },
   ) {
     for (const url of options.peerUrls) void this.#pollPeer(url);
   }
@@ -63,11 +63,11 @@ export class SharedName implements Disposable {
   async #pollPeer(url: string): Promise<void> {
     const { serverInfos, clock } = this.dependencies;
     while (!this.#isDisposed) {
-      const serverInfo = await serverInfos.of(url, SERVER_INFO_TIMEOUT_MS);
+      const serverInfo = await serverInfos.read(url, SERVER_INFO_TIMEOUT_MS);
       // Another cluster may have got the address of a lost member.
       const isPeer =
-        "server" in serverInfo && titleIn(serverInfo.server).etcdClusterId === this.options.clusterId;
-      const cluster = isPeer ? brokerNameOf(serverInfo.cluster)?.cluster : undefined;
+        "server" in serverInfo && parseServerName(serverInfo.server).etcdClusterId === this.options.clusterId;
+      const cluster = isPeer ? parseBrokerName(serverInfo.cluster)?.cluster : undefined;
       if (cluster === undefined || cluster === this.options.cluster) this.#otherNames.delete(url);
       else if (this.#otherNames.get(url)?.cluster !== cluster)
         this.#otherNames.set(url, { cluster, since: clock.now() });

@@ -1,6 +1,6 @@
 import type { Flags } from "@quorate/lifecycle";
 import { isLocalUrl } from "@quorate/options";
-import { nodeFlagsOf } from "@quorate/raft-node";
+import { toLifecycleFlags } from "@quorate/raft-node";
 import { brokerClusterOf } from "../joining/broker-names";
 import type { MemberOptions } from "../options/member-options";
 import { memberSettingsOf, nodeOptionsOf } from "../settings/service-options";
@@ -9,9 +9,9 @@ import { memberSettingsOf, nodeOptionsOf } from "../settings/service-options";
 const CALL_WAIT_MS = 1500;
 
 /** Returns the flags of the member's raft-node, and what its broker adds to them. */
-export function flagsOf(options: MemberOptions): Flags {
+export function memberFlagsOf(options: MemberOptions): Flags {
   const settings = memberSettingsOf(options);
-  const flags = nodeFlagsOf(nodeOptionsOf(options, settings));
+  const flags = toLifecycleFlags(nodeOptionsOf(options, settings));
   const hasOwnBroker = options.natsUrl === undefined;
   // Test tools start a lone member for each test, which nobody joins.
   const isSolitary =
@@ -23,6 +23,6 @@ export function flagsOf(options: MemberOptions): Flags {
     givenPeers: settings.givenPeers,
     hasOwnBroker,
     callWaitMs: hasOwnBroker ? Math.max(flags.callWaitMs, isSolitary ? 0 : CALL_WAIT_MS) : 0,
-    brokersOf: brokerClusterOf,
+    brokerClusterName: brokerClusterOf,
   };
 }

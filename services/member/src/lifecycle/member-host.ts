@@ -20,7 +20,7 @@ import {
 } from "@quorate/lifecycle";
 import { deriveLineageMark } from "@quorate/lineage";
 import {
-  anchorOf,
+  readAnchor,
   changeRecord,
   hasBegun,
   hasInPlaceIntent,
@@ -37,7 +37,7 @@ import {
   writeMember,
   readMemberRecord,
   writeMemberRecord,
-  ownDirectoryIn,
+  resolveMemberDirectory,
   readRecord,
   STAGED_DATA,
 } from "@quorate/member-folder";
@@ -59,7 +59,7 @@ import { isUsableUrl } from "../broker/peer-keeper";
 import { checkOwnAddresses } from "../check/addresses";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import { replaceNodeDirectory } from "../folder/replace-node-directory";
-import { brokerNameOf, sideReportIn, sideReportNameOf, cloneNameOf } from "../joining/broker-names";
+import { parseBrokerName, parseSideReport, encodeSideReport, cloneNameOf } from "../joining/broker-names";
 import { ClusterView } from "../joining/cluster-view";
 import { OtherNameError, SharedName } from "../joining/shared-name";
 import type { MemberOptions, ParsedMemberOptions } from "../options/member-options";
@@ -72,7 +72,7 @@ import { readEtcdDirectory } from "../takeover/left-by-etcd";
 import { settleDirectory, tryMarkTakeover } from "../takeover/settle-folder";
 import { Takeover } from "../takeover/takeover";
 import { readTakeover } from "../takeover/takeover-record";
-import { flagsOf } from "./member-flags";
+import { memberFlagsOf } from "./member-flags";
 import { ServerInfoProber } from "./peer-greetings";
 
 export interface MemberHostDependencies {
@@ -108,7 +108,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     private readonly dependencies: MemberHostDependencies,
   ) {
     super(nodeOptionsOf(given, memberSettingsOf(given)), { logger: dependencies.logger });
-    this.#flags = flagsOf(given);
+    this.#flags = memberFlagsOf(given);
     this.#serverInfoProber = new ServerInfoProber(given, () => this.broker?.id);
   }
 
@@ -169,7 +169,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
       this.#callerListener = new Callers();
       await this.#callerListener.listen(this.given, this.dependencies.logger);
     }
-    return { serverInfos: await this.#serverInfoProber.of(urls, purpose, waitsFor) };
+    return { serverInfos: await this.#serverInfoProber.probe(urls, purpose, waitsFor) };
   }
 
   override get givenDir(): string {
@@ -183,7 +183,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   callers(): QueryResponses["callers"] {
     const names = [this.#callerListener?.cluster ?? "", ...(this.broker?.keptOut() ?? [])];
     return names
-      .flatMap((name) => brokerNameOf(name) ?? [])
+      .flatMap((name) => parseBrokerName(name) ?? [])
       .filter((name) => name.brokerCluster !== this.network?.brokerCluster);
   }
 
@@ -208,7 +208,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   }
 
   tell(peerUrl: string, report: SideReport): void {
-    if (this.broker !== undefined) this.#serverInfoProber.knock(peerUrl, sideReportNameOf(report));
+    if (this.broker !== undefined) this.#serverInfoProber.knock(peerUrl, encodeSideReport(report));
   }
 
   isCalledByClone(): boolean {
@@ -253,11 +253,11 @@ export class MemberHost extends NodeHost implements WatchedHost {
         settings,
         peers,
         avoided,
-        expectsMembers: (readExpectedVoters(this.#root, anchorOf(settings.nodeDir)?.clusterId) ?? 1) > 1,
+        expectsMembers: (readExpectedVoters(this.#root, readAnchor(settings.nodeDir)?.clusterId) ?? 1) > 1,
         title: serverNameFields,
       });
       await this.broker.listening();
-      this.#natsPorts?.inUse();
+      this.#natsPorts?.commit();
       this.#credentialsFileId = this.#readCredentialsFileId();
     }
     this.network = network;
@@ -353,7 +353,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
 
   /** The raft-node's directory. Unlike `settings.nodeDir`, it is known before the data directory is settled. */
   get #detectedNodeDir(): string {
-    return join(ownDirectoryIn(this.#root), "member");
+    return join(resolveMemberDirectory(this.#root), "member");
   }
 
   /** Returns the work with which a start begins. In the middle of a recovery in place the files have two cluster ids, and settling would mistake that for a replaced directory. */
@@ -365,7 +365,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   }
 
   #sideReports(): SideReport[] {
-    return (this.broker?.keptOut() ?? []).flatMap((name) => sideReportIn(name) ?? []);
+    return (this.broker?.keptOut() ?? []).flatMap((name) => parseSideReport(name) ?? []);
   }
 
   get #subjects(): Subjects {
@@ -384,7 +384,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     const access =
       options.natsUrl === undefined ? await this.#natsPorts.choose(options, choosesNatsPort) : {};
     this.given = { ...options, ...access };
-    this.#flags = flagsOf(this.given);
+    this.#flags = memberFlagsOf(this.given);
     this.#serverInfoProber = new ServerInfoProber(this.given, () => this.broker?.id);
     await this.probes.close();
     await checkOwnAddresses(this.given);

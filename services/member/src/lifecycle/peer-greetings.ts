@@ -4,7 +4,7 @@ import { ServerInfoReader, type PeerOptions } from "@quorate/broker";
 import type { QueryResponses, PeerServerInfo, ProbePurpose, ServerInfoFailure } from "@quorate/lifecycle";
 import { parseListenUrl, socketPathOf } from "@quorate/options";
 import { isUsableUrl } from "../broker/peer-keeper";
-import { brokerNameOf, titleIn } from "../joining/broker-names";
+import { parseBrokerName, parseServerName } from "../joining/broker-names";
 import { advertisedPeerUrls } from "../options/founder-check";
 
 type ProbeResults = QueryResponses["serverInfos"];
@@ -37,7 +37,7 @@ export class ServerInfoProber {
     private readonly clock: Pick<Clock, "now"> = systemClock,
   ) {}
 
-  async of(
+  async probe(
     peerUrls: readonly string[],
     purpose: ProbePurpose,
     waitsFor: readonly string[] = [],
@@ -78,7 +78,7 @@ export class ServerInfoProber {
       ({ serverInfo, addresses, until }) => now < until && addresses === resolved.get(serverInfo.url),
     );
     const others = urls.filter((url) => !reused.some(({ serverInfo }) => serverInfo.url === url));
-    const results = await this.of(others, "check");
+    const results = await this.probe(others, "check");
     const added = results.flatMap((serverInfo) => {
       const addresses = resolved.get(serverInfo.url);
       const isPeer = "brokerCluster" in serverInfo && serverInfo.brokerCluster === brokerCluster;
@@ -98,13 +98,13 @@ export class ServerInfoProber {
     const last = this.#last;
     const nextAt = (): number => this.clock.now() + REFRESH_MS;
     if (last?.urls !== urls.join()) {
-      const results = await this.of(urls, "check");
+      const results = await this.probe(urls, "check");
       this.#last = { urls: urls.join(), results, refreshAt: nextAt() };
       return results;
     }
     if (this.clock.now() >= last.refreshAt) {
       last.refreshAt = Infinity;
-      void this.of(urls, "check")
+      void this.probe(urls, "check")
         .then((results) => (last.results = results))
         .catch(() => undefined) // a certificate may be unreadable while it is replaced
         .finally(() => (last.refreshAt = nextAt()));
@@ -141,7 +141,7 @@ async function probePeer(
   }: { readonly purpose: ProbePurpose; readonly graceMs: number; readonly ownId: string | undefined },
   reader: ServerInfoReader,
 ): Promise<ProbeResults[number]> {
-  const readInfo = (): ReturnType<ServerInfoReader["of"]> => reader.of(url, PROBE_TIMEOUT_MS[purpose], graceMs);
+  const readInfo = (): ReturnType<ServerInfoReader["read"]> => reader.read(url, PROBE_TIMEOUT_MS[purpose], graceMs);
   const first = await readInfo();
   // A connection that closes without a byte means a refused certificate, or a member that has just exited. A second try tells them apart.
   // The third cause, a broker that doesn't listen yet, is ruled out at the other end: see `PeerRelay.accept`.
@@ -149,9 +149,9 @@ async function probePeer(
     purpose === "join" && "code" in first && first.code === "turned-away" ? await readInfo() : first;
   const permanentFailure = (problem: string): ServerInfoFailure => ({ url, problem, isFinal: true });
   if ("server" in serverInfo) {
-    const { member, ancestors } = titleIn(serverInfo.server);
+    const { member, ancestors } = parseServerName(serverInfo.server);
     if (serverInfo.isForClients) return permanentFailure(`this is a broker's address for applications. ${PEER_URL_HINT}`);
-    const name = brokerNameOf(serverInfo.cluster);
+    const name = parseBrokerName(serverInfo.cluster);
     return name
       ? { url, ...name, name: member, ancestors, ...(serverInfo.id === ownId && { isSelf: true }) }
       : permanentFailure(`it is no member of Quorate. ${PEER_URL_HINT}`);

@@ -1,10 +1,10 @@
-import { editedText, fileKindOf, pushAll, messageOf } from "@quorate/base";
+import { editedText, detectFileKind, pushAll, messageOf } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import { ConfigurationError } from "@quorate/options";
 import { plainName, type GivenFlag } from "./etcd-flags";
 import { etcdFlag } from "./etcd-flag-table";
 import type { IgnoredSetting } from "./ignored-settings";
-import { isSettings, settingsIn, type Setting, type Settings, type SingleValue } from "./yaml-settings";
+import { isSettings, parseYamlSettings, type Setting, type Settings, type SingleValue } from "./yaml-settings";
 
 /** The groups of etcd's configuration file, with the flag for each name in them. */
 const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -63,7 +63,7 @@ interface FileSetting {
  * @param isFlag Says whether a member has a flag of this name. etcd ignores unknown settings.
  * @throws {ConfigurationError} The file can't be read, or has another format.
  */
-export function flagsOfFile(path: string, isFlag: (name: string) => boolean): ConfigurationFile {
+export function readConfigFile(path: string, isFlag: (name: string) => boolean): ConfigurationFile {
   const flags: GivenFlag[] = [];
   const ignored: IgnoredSetting[] = [];
   for (const [documentIndex, document] of readDocuments(path).entries()) {
@@ -88,8 +88,8 @@ function readDocuments(path: string): Settings[] {
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     const bytes = readSmallFile(path);
-    kind = fileKindOf(bytes);
-    if (kind === undefined) return settingsIn(editedText(bytes));
+    kind = detectFileKind(bytes);
+    if (kind === undefined) return parseYamlSettings(editedText(bytes));
   } catch (error) {
     throw configFileError(
       path,

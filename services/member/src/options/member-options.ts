@@ -2,13 +2,13 @@ import { pushAll } from "@quorate/base";
 import {
   BROKER_OPTIONS,
   checkLogOutputs,
-  clusterNameOf,
+  clusterNameFromToken,
   ConfigurationError,
   defineOptions,
   flagName,
   isEncryptedUrl,
   unknownVariables,
-  valuesOf,
+  pickOptions,
   variableWarnings,
   type Environment,
   type OptionDefinition,
@@ -19,7 +19,7 @@ import { checkNodeSettings, checkStartSettings, requestedRoleOf } from "@quorate
 import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
 import { hasData, storedCluster, etcdDefaultDirectory } from "@quorate/member-folder";
 import { withoutClientVariables } from "./client-variables";
-import { flagsOfFile } from "./config-file";
+import { readConfigFile } from "./config-file";
 import { discoverInitialCluster } from "./dns-discovery";
 import { etcdFlag } from "./etcd-flag-table";
 import { flagsOfArguments, flagsOfEnvironment, parseEtcdFlags, type GivenFlag } from "./etcd-flags";
@@ -59,7 +59,7 @@ const parse = defineOptions({
       problems.push(
         `--election-timeout must be at least ${HEARTBEATS_PER_ELECTION_MIN} times --heartbeat-interval`,
       );
-    const login = Object.values(valuesOf(BROKER_OPTIONS, options));
+    const login = Object.values(pickOptions(BROKER_OPTIONS, options));
     if (natsUrl === undefined && login.some((value) => value !== undefined))
       problems.push(
         "--broker-credentials and the other --broker-* flags need --nats-url: a member creates the login for its own broker itself",
@@ -169,7 +169,7 @@ export function parseMemberOptions(
     refuseUnmet(obsoleteCaFlags.filter(keepFlag), [...etcdVariables, ...quorateVariables, ...commandLineFlags]);
     return resolveOptions([...etcdVariables, ...commandLineFlags].filter(keepFlag), commandLine.rest, env, warnings);
   }
-  const { given, ignored } = flagsOfFile(file, isFlag);
+  const { given, ignored } = readConfigFile(file, isFlag);
   const overridden = [...commandLineFlags, ...variables.given, ...quorateVariables]
     .filter(({ source }) => !VARIABLES_KEPT_WITH_FILE.includes(source))
     .map((flag) => ({
@@ -232,8 +232,8 @@ function resolveOptions(
       requestedRole: requestedRoleOf(options),
       ...natsAccessOf(options),
       givenNatsUrl: options.listenNatsUrl,
-      cluster: storedCluster(options) ?? clusterNameOf(options.initialClusterToken),
-      givenCluster: hasToken ? clusterNameOf(options.initialClusterToken) : undefined,
+      cluster: storedCluster(options) ?? clusterNameFromToken(options.initialClusterToken),
+      givenCluster: hasToken ? clusterNameFromToken(options.initialClusterToken) : undefined,
     },
     choosesNatsPort: !options.listenNatsUrl?.startsWith("nats:") && options.natsUrl === undefined,
     warnings: [...warnings, ...translated.warnings, ...unusedCertificates(options)],

@@ -23,7 +23,7 @@ const DEPTH_MAX = 16;
  *
  * @throws {Error} The text is no YAML, or a document has no names with values.
  */
-export function settingsIn(text: string): Settings[] {
+export function parseYamlSettings(text: string): Settings[] {
   return parseAllDocuments(text, { uniqueKeys: false }).flatMap((document) => {
     const [error] = document.errors;
     if (error !== undefined) throw error;

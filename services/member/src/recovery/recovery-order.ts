@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { hexId, messageOf, parseHexId, pause } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
 import { admittedIdOf, lineageOf, type MemberRecord } from "@quorate/lifecycle";
-import { ancestorsOf, ANY_MARK, type Fork, type Lineage } from "@quorate/lineage";
+import { ancestorsAfterRecovery, ANY_MARK, type Fork, type Lineage } from "@quorate/lineage";
 import {
   existsSoon,
   isLogInUse,
@@ -147,7 +147,7 @@ function recoveredLineage(record: MemberRecord, intent: RestoreRecoveryIntent, s
   ].map((former) => ({ clusterId: parseHexId(former.clusterId), mark: former.mark, ancestors: [] }));
   return {
     clusterId: parseHexId(intent.clusterId),
-    ancestors: ancestorsOf(lineage, fork, own ? [own, ...named] : named, Date.now()),
+    ancestors: ancestorsAfterRecovery(lineage, fork, own ? [own, ...named] : named, Date.now()),
     restoredIndex: fork.index,
   };
 }

@@ -1,4 +1,4 @@
-import { invariant, textOf, utf8 } from "@quorate/base";
+import { invariant, decodeUtf8, utf8 } from "@quorate/base";
 import { ACTIVE_RECORD, type FoundData, type OwnData, type MemberRecord } from "@quorate/lifecycle";
 import { FLAT_RETIREMENT, LINEAGE, retirementOf } from "@quorate/member-folder";
 import { jsonWithIds } from "@quorate/storage";
@@ -33,7 +33,7 @@ export function decodeRetiredCopy(payload: Uint8Array): Pick<FoundData, "last" |
   readonly record: MemberRecord;
   readonly clusterId: bigint;
 } {
-  const { lineage, retirement, ...copy } = RETIRED_COPY_RESPONSE.parse(JSON.parse(textOf(payload)));
+  const { lineage, retirement, ...copy } = RETIRED_COPY_RESPONSE.parse(JSON.parse(decodeUtf8(payload)));
   return {
     ...copy,
     record: { ...ACTIVE_RECORD, lineage, retirement: retirementOf(retirement) },

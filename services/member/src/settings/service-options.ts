@@ -8,11 +8,11 @@ import {
   parseListenUrl,
   SERVICE_OPTIONS,
   socketPathOf,
-  valuesOf,
+  pickOptions,
   type OptionsOf,
 } from "@quorate/options";
 import type { MemberId } from "@quorate/raft";
-import { NODE_SETTINGS, storeOptionsOf, type GivenNodeOptions } from "@quorate/raft-node";
+import { NODE_SETTINGS, parseStoreOptions, type GivenNodeOptions } from "@quorate/raft-node";
 import type { DirectHosts } from "@quorate/service";
 import { FANOUT_SETTINGS, type FanoutProcessOptions } from "@quorate/watch-fanout";
 import { encryptsPlainUrls } from "@quorate/broker";
@@ -89,8 +89,8 @@ export function nodeOptionsOf(options: MemberOptions, settings: MemberSettings):
   return {
     ...commonOptions(options, settings),
     ...NO_PROBES,
-    ...valuesOf(NODE_SETTINGS, options),
-    ...storeOptionsOf(options),
+    ...pickOptions(NODE_SETTINGS, options),
+    ...parseStoreOptions(options),
     cluster: parseClusterName(options.cluster),
     dataDir: settings.nodeDir,
     initialCluster: initialMembers,
@@ -113,7 +113,7 @@ export function gatewayOptionsOf(
 ): GatewayProcessOptions {
   return {
     ...commonOptions(options, settings),
-    ...valuesOf(GATEWAY_SETTINGS, options),
+    ...pickOptions(GATEWAY_SETTINGS, options),
     advertiseClientUrls: options.advertiseClientUrls ?? options.listenClientUrls,
     homeMember: hexId(memberId),
     electionTimeoutMs: options.electionTimeout,
@@ -126,7 +126,7 @@ export function fanoutOptionsOf(options: MemberOptions, settings: MemberSettings
   return {
     ...commonOptions(options, settings),
     ...NO_PROBES,
-    ...valuesOf(FANOUT_SETTINGS, options),
+    ...pickOptions(FANOUT_SETTINGS, options),
   };
 }
 
@@ -134,7 +134,7 @@ function commonOptions(
   options: MemberOptions,
   { natsUrl, brokerCredentials }: MemberSettings,
 ): OptionsOf<typeof SERVICE_OPTIONS> & { readonly name: string; readonly hasOwnBroker: boolean } {
-  const values = valuesOf(SERVICE_OPTIONS, { ...options, natsUrl, brokerCredentials });
+  const values = pickOptions(SERVICE_OPTIONS, { ...options, natsUrl, brokerCredentials });
   return { ...values, name: options.name, hasOwnBroker: options.natsUrl === undefined };
 }
 

@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { ID, jsonWithIds, TEXTS_BY_ID } from "@quorate/storage";
 import * as z from "zod";
 import type { Acceptor, BallotQuestion, Report } from "./ballot";
@@ -70,7 +70,7 @@ export function encodeBallotQuestion(
  */
 export function decodeBallotQuestion(payload: Uint8Array, clusterId: bigint): BallotQuestion | undefined {
   try {
-    const { cluster, ...request } = BALLOT_REQUEST.parse(JSON.parse(textOf(payload))).takeover;
+    const { cluster, ...request } = BALLOT_REQUEST.parse(JSON.parse(decodeUtf8(payload))).takeover;
     return cluster === clusterId ? request : undefined;
   } catch {
     return undefined; // any client may publish here

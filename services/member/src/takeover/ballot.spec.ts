@@ -2,10 +2,10 @@ import { jsonWithIds } from "@quorate/storage";
 import * as fc from "fast-check";
 import {
   handleBallotRequest,
-  choiceFor,
+  choiceToPropose,
   FRESH_ACCEPTOR,
   missingVoters,
-  newestOf,
+  newestVoter,
   proposeSource,
   type BallotQuestion,
   type Report,
@@ -35,7 +35,7 @@ describe("the source of a cluster that etcd has left", () => {
     ["the lower id of equal logs", [report(2, [2, 9], three), report(1, [2, 9], three)], 1n],
     ["a voter, though a learner has a longer log", [report(1, [2, 9], three), report(4, [2, 10], three)], 1n],
   ])("is the member with %s", (_what, reports, expected) => {
-    expect(newestOf(reports)?.memberId).toBe(expected);
+    expect(newestVoter(reports)?.memberId).toBe(expected);
   });
 
   it.each([
@@ -68,7 +68,7 @@ describe("the source of a cluster that etcd has left", () => {
     const accepted = { ballot: { round: 1, proposer: 2n }, choice };
     const one = report(1, [2, 9], three);
     const old = { ...report(3, [2, 1], three), acceptor: { ...FRESH_ACCEPTOR, accepted } };
-    expect(choiceFor([one, old])).toBe(choice);
+    expect(choiceToPropose([one, old])).toBe(choice);
   });
 
   it("is one member that has every committed entry, whatever messages are lost", async () => {

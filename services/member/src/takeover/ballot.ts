@@ -99,7 +99,7 @@ export function handleBallotRequest(
  */
 export function missingVoters(
   reports: readonly Report[],
-  newest: Report | undefined = newestOf(reports),
+  newest: Report | undefined = newestVoter(reports),
 ): readonly bigint[] {
   const present = new Set(reports.map(({ memberId }) => memberId));
   const missing = (newest?.voters ?? [])
@@ -114,7 +114,7 @@ export function areRestoredApart(reports: readonly Report[]): boolean {
 }
 
 /** Returns the voter with the newest log, by term and then index. The lowest id decides between equal logs. */
-export function newestOf(reports: readonly Report[]): Report | undefined {
+export function newestVoter(reports: readonly Report[]): Report | undefined {
   return reports
     .filter(({ memberId, voters }) => voters.at(-1)!.includes(memberId))
     .reduce<Report | undefined>(
@@ -128,7 +128,7 @@ export function newestOf(reports: readonly Report[]): Report | undefined {
  *
  * @param promises The reports of a majority, given with their promises for one ballot.
  */
-export function choiceFor(promises: readonly Report[]): Choice {
+export function choiceToPropose(promises: readonly Report[]): Choice {
   const accepted = promises
     .flatMap(({ acceptor }) => (acceptor.accepted === undefined ? [] : [acceptor.accepted]))
     .reduce<Acceptor["accepted"]>(
@@ -138,7 +138,7 @@ export function choiceFor(promises: readonly Report[]): Choice {
   // An accepted choice may have been chosen already, so it stays.
   if (accepted !== undefined) return accepted.choice;
   return {
-    source: newestOf(promises)!.memberId,
+    source: newestVoter(promises)!.memberId,
     directories: new Map(promises.map(({ memberId, directoryId }) => [memberId, directoryId])),
     cluster: promises.find(({ cluster }) => cluster !== undefined)?.cluster,
   };
@@ -162,7 +162,7 @@ export async function proposeSource(
   const ids = reports.map(({ memberId }) => memberId);
   const designatedProposer = isInterrupted
     ? ids.reduce((lowest, other) => (lowest < other ? lowest : other))
-    : newestOf(reports)?.memberId;
+    : newestVoter(reports)?.memberId;
   if (proposer !== designatedProposer || missingVoters(reports).length > 0) return undefined;
 
   const round = 1 + maxOf(reports.map(({ acceptor }) => acceptor.promised.round));
@@ -170,9 +170,9 @@ export async function proposeSource(
   const promises = await broadcast({ kind: "prepare", ballot });
   if (promises.length === 0 || missingVoters(promises).length > 0 || areRestoredApart(promises))
     return undefined;
-  const choice = choiceFor(promises);
+  const choice = choiceToPropose(promises);
   const accepted = await broadcast({ kind: "accept", ballot, choice });
-  const isChosen = accepted.length > 0 && missingVoters(accepted, newestOf(promises)).length === 0;
+  const isChosen = accepted.length > 0 && missingVoters(accepted, newestVoter(promises)).length === 0;
   return isChosen ? choice : undefined;
 }
 

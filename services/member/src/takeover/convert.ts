@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { setImmediate as yieldToOthers } from "node:timers/promises";
 import { crc32, hexId, pause, utf8 } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
-import { namesIn } from "@quorate/options";
+import { listDataDirectory } from "@quorate/options";
 import type {
   AppliedPosition,
   CommittedEntry,
@@ -101,7 +101,7 @@ export class Conversion implements AsyncDisposable {
   }
 
   /** Applies the source's entries. @returns `undefined` if the result differs from the source's. */
-  asCopyOf({ entries, hash, rows }: Handover): Promise<ConvertedState | undefined> {
+  finishFromHandover({ entries, hash, rows }: Handover): Promise<ConvertedState | undefined> {
     return this.#finish(
       () => entries,
       (state, ownHash) => {
@@ -162,7 +162,7 @@ export class Conversion implements AsyncDisposable {
     const { nodeDir, directory } = this.options;
     const { logger } = this.dependencies;
     const state = join(nodeDir, "state");
-    if (!existsSync(state) || namesIn(state).length === 0) return false;
+    if (!existsSync(state) || listDataDirectory(state).length === 0) return false;
     try {
       const { copy } = await this.#openCopy(nodeDir, undefined);
       // A state without stored progress may have entries that etcd never commits.

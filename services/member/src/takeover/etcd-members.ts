@@ -1,4 +1,4 @@
-import { hexId, parseHexId, textOf } from "@quorate/base";
+import { hexId, parseHexId, decodeUtf8 } from "@quorate/base";
 import {
   decodeMemberAttributes,
   type DatabaseReader,
@@ -62,7 +62,7 @@ export class EtcdMembers {
 
   loadSnapshot({ store, learners }: Pick<EtcdSnapshotFile, "store" | "learners">): void {
     if (store.length === 0) return;
-    const { Root: root, CurrentIndex: index = 0 } = JSON.parse(textOf(store)) as {
+    const { Root: root, CurrentIndex: index = 0 } = JSON.parse(decodeUtf8(store)) as {
       readonly Root: StoredNode;
       readonly CurrentIndex?: number;
     };
@@ -80,13 +80,13 @@ export class EtcdMembers {
 
   /** For versions of etcd that have the members only in the database. */
   loadDatabase(database: DatabaseReader): void {
-    for (const { key, value } of database.rowsOf(EtcdBucket.MEMBERS))
-      this.#set(parseHexId(textOf(key)), parseAttributes(textOf(value)));
-    for (const { key } of database.rowsOf(EtcdBucket.MEMBERS_REMOVED))
-      this.#removed.add(parseHexId(textOf(key)));
-    const row = database.rowsOf(EtcdBucket.META).find(({ key }) => textOf(key) === CONFIGURATION_KEY);
+    for (const { key, value } of database.readAllRows(EtcdBucket.MEMBERS))
+      this.#set(parseHexId(decodeUtf8(key)), parseAttributes(decodeUtf8(value)));
+    for (const { key } of database.readAllRows(EtcdBucket.MEMBERS_REMOVED))
+      this.#removed.add(parseHexId(decodeUtf8(key)));
+    const row = database.readAllRows(EtcdBucket.META).find(({ key }) => decodeUtf8(key) === CONFIGURATION_KEY);
     if (row !== undefined)
-      this.#setLearners(LEARNERS.exec(textOf(row.value))?.[1]!.split(",").map(BigInt) ?? []);
+      this.#setLearners(LEARNERS.exec(decodeUtf8(row.value))?.[1]!.split(",").map(BigInt) ?? []);
   }
 
   /** Raft's configuration decides. Before 3.5.31 and 3.6.12, `member update` makes a learner a voter in etcd's list of members. */
@@ -115,7 +115,7 @@ export class EtcdMembers {
   #change({ kind, memberId, context }: EtcdConfigurationChange): boolean {
     if (this.#removed.has(memberId)) return false;
     const member = this.#members.get(memberId);
-    const attributes = context.length === 0 ? {} : parseAttributes(textOf(context));
+    const attributes = context.length === 0 ? {} : parseAttributes(decodeUtf8(context));
     switch (kind) {
       case "add-voter":
       case "add-learner": {
@@ -156,7 +156,7 @@ export class EtcdMembers {
 }
 
 /** The name of a member for texts. */
-export function nameOf({ id, name }: Pick<EtcdMember, "id" | "name">): string {
+export function displayName({ id, name }: Pick<EtcdMember, "id" | "name">): string {
   return name === "" ? hexId(id) : name;
 }
 

@@ -1,16 +1,16 @@
-import { copyOf, maxOf } from "@quorate/base";
+import { copyBytes, maxOf } from "@quorate/base";
 import {
   ChangingDatabase,
   type DatabaseReader,
   EtcdBucket,
   EtcdMeta,
-  revisionOfKey,
+  parseRevisionKey,
   type EtcdLease,
   etcdAuthRows,
   EtcdHistory,
   type EtcdChange,
   etcdLeases,
-  quotasIn,
+  readSnapshotQuotas,
 } from "@quorate/etcd-data";
 import { alarmsFromWire, decodeMessage, etcdserverpb, saturatingNumber, signedId } from "@quorate/protocol";
 import type { Alarm, QuotaDefinition, StateLoader } from "@quorate/state-machine";
@@ -32,7 +32,7 @@ export class EtcdStore {
 
   constructor(readonly reader: DatabaseReader) {
     const meta = new Map(
-      reader.rowsOf(EtcdBucket.META).map(({ key, value }) => [Buffer.from(key).toString(), copyOf(value)]),
+      reader.readAllRows(EtcdBucket.META).map(({ key, value }) => [Buffer.from(key).toString(), copyBytes(value)]),
     );
     const metaOf = (name: Uint8Array): Uint8Array | undefined => meta.get(Buffer.from(name).toString());
     this.consistentIndex = decodeUint64(metaOf(EtcdMeta.CONSISTENT_INDEX)) ?? 0;
@@ -40,7 +40,7 @@ export class EtcdStore {
     // etcd finishes a scheduled compaction at its next start.
     const compactions = [EtcdMeta.SCHEDULED_COMPACTION, EtcdMeta.FINISHED_COMPACTION].map((name) => {
       const row = metaOf(name);
-      return row === undefined ? -1 : (revisionOfKey(row)?.main ?? -1);
+      return row === undefined ? -1 : (parseRevisionKey(row)?.main ?? -1);
     });
     this.compactRevision = maxOf(compactions);
     this.finishedCompaction = compactions[1]!;
@@ -64,11 +64,11 @@ export class EtcdStore {
   }
 
   get quotas(): readonly QuotaDefinition[] {
-    return quotasIn(this.reader);
+    return readSnapshotQuotas(this.reader);
   }
 
   get alarms(): readonly Alarm[] {
-    return this.reader.rowsOf(EtcdBucket.ALARM).flatMap(({ key }) =>
+    return this.reader.readAllRows(EtcdBucket.ALARM).flatMap(({ key }) =>
       // The key is the whole alarm.
       alarmsFromWire([decodeMessage("AlarmMember", etcdserverpb.AlarmMember, key)]),
     );

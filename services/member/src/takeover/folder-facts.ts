@@ -14,11 +14,11 @@ import {
   type OwnDirectory,
 } from "@quorate/lifecycle";
 import {
-  anchorOf,
+  readAnchor,
   hasBegun,
   isHalfRestored,
   LOG_DIRECTORY,
-  ownDirectoryIn,
+  resolveMemberDirectory,
   readMember,
   readRecord,
   hasTakenOver,
@@ -26,7 +26,7 @@ import {
   isEtcdDirectory,
   TAKEOVER_FILE,
 } from "@quorate/member-folder";
-import { namesIn } from "@quorate/options";
+import { listDataDirectory } from "@quorate/options";
 import { EtcdDirectory, etcdPaths, lastLogFile } from "./etcd-folder";
 import { isSeenRestore } from "./seen-restore";
 import { isTakeoverMarker, expectedTakeoverMarker, listTakeoverMarkers } from "./takeover-mark";
@@ -52,13 +52,13 @@ export function verdictOn(options: MemberDirectoryOptions): DirectoryVerdict {
   const member = join(directory, "member");
   const inputs = lazyFields({
     halfRestored: () => [directory, member].find(isHalfRestored),
-    contents: () => contentsOf(directory),
+    contents: () => classifyMemberContents(directory),
     isNested: () => existsSync(join(member, "member")),
     stored: () => readMember(directory),
-    anchored: () => anchorOf(member),
+    anchored: () => readAnchor(member),
     // A rename changes both times. `chown` changes only the second.
-    arrivedAt: () => Math.min(statSync(directory).mtimeMs, statSync(member).ctimeMs),
-    ranAt: () => (hasOriginalTimestamps(directory) ? lastRun(directory) : undefined),
+    memberDirAddedAt: () => Math.min(statSync(directory).mtimeMs, statSync(member).ctimeMs),
+    lastRanAt: () => (hasOriginalTimestamps(directory) ? lastRun(directory) : undefined),
     marksRestores: () => recordIn(directory).etcdRestore.isMarked === true,
     etcd: () => inspectEtcdFiles(options),
     own: () => (hasTakenOver(directory) ? inspectOwnDirectory(directory) : undefined),
@@ -66,7 +66,7 @@ export function verdictOn(options: MemberDirectoryOptions): DirectoryVerdict {
   return detectMemberDirChange(inputs, options);
 }
 
-export function problemTextIn(directory: string, problem: DirectoryProblem): string {
+export function describeDirectoryProblem(directory: string, problem: DirectoryProblem): string {
   return directoryProblemText(problem, {
     folder: directory,
     member: join(directory, "member"),
@@ -74,17 +74,17 @@ export function problemTextIn(directory: string, problem: DirectoryProblem): str
   });
 }
 
-export function contentsOf(directory: string): Contents {
+export function classifyMemberContents(directory: string): Contents {
   const member = join(directory, "member");
   if (existsSync(join(member, LOG_DIRECTORY))) return "quorate";
   if (isEtcdDirectory(directory)) return "etcd";
   // A link whose target is missing may lead to a disk that is not mounted yet.
   if (!existsSync(member)) return lstatSync(member, { throwIfNoEntry: false }) ? "other" : "nothing";
-  return namesIn(member).every(isTakeoverMarker) ? "nothing" : "other";
+  return listDataDirectory(member).every(isTakeoverMarker) ? "nothing" : "other";
 }
 
 function recordIn(directory: string): MemberRecord {
-  return readRecord(join(ownDirectoryIn(directory), "member"));
+  return readRecord(join(resolveMemberDirectory(directory), "member"));
 }
 
 function inspectEtcdFiles({ directory, walDir }: MemberDirectoryOptions): EtcdFiles {
@@ -102,7 +102,7 @@ function inspectEtcdFiles({ directory, walDir }: MemberDirectoryOptions): EtcdFi
     isSeen: () =>
       isSeenRestore(database) ||
       Math.abs(statSync(database).mtimeMs - (recordIn(directory).etcdRestore.writtenAt ?? 0)) < 1,
-    ranAt: () => lastWrite(paths.log),
+    lastRanAt: () => lastWrite(paths.log),
     writtenAt: () => statSync(database).mtimeMs,
     placedAt: () => statSync(database).ctimeMs,
   });
@@ -116,14 +116,14 @@ function inspectOwnDirectory(directory: string): OwnDirectory {
     hasData: () => readMember(dataDir)?.hasRun === true || hasBegun(join(dataDir, "member")),
     memberId: () => readMember(dataDir)?.memberId,
     taken: () => readTakeover(dataDir)?.etcd,
-    takenAt: () => statSync(join(dataDir, TAKEOVER_FILE)).mtimeMs,
+    takenOverAt: () => statSync(join(dataDir, TAKEOVER_FILE)).mtimeMs,
     hasPromised: () => readTakeover(dataDir)?.acceptor.promised.round !== 0,
     isChosen: () => readTakeover(dataDir)?.acceptor.chosen !== undefined,
     markedLogEnds: () =>
       readdirSync(directory)
         .filter((name) => existsSync(join(directory, name, expectedTakeoverMarker(dataDir)!)))
         .flatMap((name) => lastLogFile({ log: join(directory, name, "wal") })?.last ?? []),
-    ranAt: () => lastRun(dataDir),
+    lastRanAt: () => lastRun(dataDir),
     hasTrueTimes: () => hasOriginalTimestamps(dataDir),
   });
 }

@@ -1,4 +1,4 @@
-import { concatBytes, hexId, parseHexId, readUint32, textOf, utf8, writeUint32 } from "@quorate/base";
+import { concatBytes, hexId, parseHexId, readUint32, decodeUtf8, utf8, writeUint32 } from "@quorate/base";
 import { requestOnBootstrapSubject, serveBootstrapSubject } from "@quorate/raft-node";
 import type { SharedRow } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
@@ -167,5 +167,5 @@ function decode(
     offset = end;
   }
   const head = parts.shift();
-  return head && { head: JSON.parse(textOf(head)) as ResponseHeader, parts };
+  return head && { head: JSON.parse(decodeUtf8(head)) as ResponseHeader, parts };
 }

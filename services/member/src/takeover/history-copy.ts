@@ -156,7 +156,7 @@ export class HistoryCopy {
    */
   #onNewTransaction(store: EtcdStore, next: number): void {
     const before = this.#progress;
-    if (relationOf(before, store) === "other") throw new UnusableCopyError(OTHER_HISTORY);
+    if (compareHistory(before, store) === "other") throw new UnusableCopyError(OTHER_HISTORY);
     const { consistentIndex: index, compactRevision, finishedCompaction } = store;
     const isNextCompacted = next > 1 && compactRevision >= next && compactRevision > before.finishedCompaction;
     this.#updateProgress({ index, compactRevision, finishedCompaction, ...(isNextCompacted && { gapBefore: next + 1 }) });
@@ -192,7 +192,7 @@ export const OTHER_HISTORY = "they are of another history: etcd's data were rest
  *
  * @returns "same" if etcd has the last row of the copy; "possible" if nothing speaks against it, but the row is compacted.
  */
-export function relationOf(copy: CopyProgress, store: EtcdStore): "same" | "possible" | "other" {
+export function compareHistory(copy: CopyProgress, store: EtcdStore): "same" | "possible" | "other" {
   const { last } = copy;
   if (store.consistentIndex < copy.index || store.compactRevision < copy.compactRevision) return "other";
   if (store.revision < copy.revision) return "other";

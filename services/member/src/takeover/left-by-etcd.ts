@@ -24,7 +24,7 @@ interface EtcdDirectoryOptions {
  */
 export function readEtcdDirectory(options: EtcdDirectoryOptions): EtcdDirectory {
   const etcd = read(options);
-  const refusals = refusalsOf(etcd);
+  const refusals = takeoverRefusals(etcd);
   if (refusals.length > 0)
     throw new StoredMemberError(
       `Cannot take over the data of etcd in ${options.directory}: ${refusals.join(" Also, ")}`,
@@ -54,7 +54,7 @@ function read({ directory, walDir }: EtcdDirectoryOptions): EtcdDirectory {
 }
 
 /** Returns all reasons why something of etcd's data would be missing after a takeover, each with what to do. */
-export function refusalsOf(directory: EtcdDirectory): string[] {
+export function takeoverRefusals(directory: EtcdDirectory): string[] {
   const refusals: string[] = [];
   const refuse = (why: string): void => void refusals.push(why);
   const { members, memberId, behindDatabase } = directory;

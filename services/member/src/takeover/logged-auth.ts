@@ -1,7 +1,7 @@
 import type { ChangeKind, LoggedCaller } from "@quorate/etcd-data";
 import { generateTokenKey } from "@quorate/tokens";
 import type { Command } from "@quorate/state-machine";
-import { permissionOf, rangeOf } from "@quorate/wire";
+import { permissionFromWire, keyRangeFromWire } from "@quorate/wire";
 import { hashSync } from "bcryptjs";
 import { decodeMessage, etcdserverpb } from "@quorate/protocol";
 
@@ -62,13 +62,13 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
       return {
         action: "role-grant-permission",
         name,
-        permission: perm ? permissionOf(perm) : undefined,
+        permission: perm ? permissionFromWire(perm) : undefined,
       };
     }
     case "role-revoke-permission": {
       const type = pb.AuthRoleRevokePermissionRequest;
       const { role, key, rangeEnd } = decodeMessage("AuthRoleRevokePermissionRequest", type, data);
-      return { action: "role-revoke-permission", name: role, range: rangeOf(key, rangeEnd) };
+      return { action: "role-revoke-permission", name: role, range: keyRangeFromWire(key, rangeEnd) };
     }
     default:
       return undefined;

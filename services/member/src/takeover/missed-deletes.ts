@@ -1,4 +1,4 @@
-import { binaryString, copyOf } from "@quorate/base";
+import { binaryString, copyBytes } from "@quorate/base";
 import { decodeLoggedRequest } from "@quorate/etcd-data";
 import type { StateLoader } from "@quorate/state-machine";
 import {
@@ -33,11 +33,11 @@ export function* maybeDeleted(entries: Iterable<EntryWithRequest>, copy: Copy): 
       for (const key of copy.leaseKeys(decodeLeaseRevokeRequest(request.data).id)) keys.push(key);
     for (const op of operationsOf(request)) {
       // The copy may not know that the key has got a lease, which has ended since.
-      if (op.kind === "put" && op.request.lease !== 0n) keys.push(copyOf(op.request.key));
+      if (op.kind === "put" && op.request.lease !== 0n) keys.push(copyBytes(op.request.key));
       if (op.kind !== "delete-range") continue;
       const { key, rangeEnd } = op.request;
       if (rangeEnd === undefined || rangeEnd.length === 0) {
-        keys.push(copyOf(key));
+        keys.push(copyBytes(key));
         continue;
       }
       const name = JSON.stringify([binaryString(key), binaryString(rangeEnd)]);

@@ -13,7 +13,7 @@ import {
   isEtcdDirectory,
   memberDirectory,
 } from "@quorate/member-folder";
-import { fileSystemOf, mebibytes } from "@quorate/options";
+import { inspectFileSystem, mebibytes } from "@quorate/options";
 import { StorageCorruptionError, StorageOpenError } from "@quorate/storage";
 import { tryLock } from "../folder/file-lock";
 import { lockHolder } from "../folder/lock-holder";
@@ -28,7 +28,7 @@ import {
   type Pace,
   type Phase,
 } from "./history-copy";
-import { refusalsOf } from "./left-by-etcd";
+import { takeoverRefusals } from "./left-by-etcd";
 import { openCopy, type OpenCopy } from "./open-copy";
 import {
   judgePrepared,
@@ -145,7 +145,7 @@ export async function prepareTakeover(
   // A member that has started since then doesn't look at the lock.
   directoryToTakeOver(options);
   const etcd = await readRunningEtcd(options, preparedBookmark(directory));
-  for (const why of refusalsOf(etcd))
+  for (const why of takeoverRefusals(etcd))
     dependencies.say(`Warning: a member would refuse this directory: ${why}`);
   return await new Preparation({ options, settings, directory }, etcd, dependencies).run();
 }
@@ -381,7 +381,7 @@ class Preparation {
     const now = performance.now();
     if (now >= this.#nextDiskCheckAt) {
       this.#nextDiskCheckAt = now + DISK_CHECK_MS;
-      if (fileSystemOf(this.given.directory).freeBytes < FREE_BYTES_MIN) throw new DiskSpaceLow();
+      if (inspectFileSystem(this.given.directory).freeBytes < FREE_BYTES_MIN) throw new DiskSpaceLow();
     }
     const index = this.#copy.database.read((store) => store.consistentIndex);
     // Following must keep up with the writers, and costs only as much as they write.

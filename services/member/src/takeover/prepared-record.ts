@@ -8,7 +8,7 @@ import { StorageCorruptionError, readJsonFile, StorageFormatError, writeJsonFile
 import * as z from "zod";
 import { INSIDE_ETCD } from "@quorate/member-folder";
 import type { EtcdDirectory } from "./etcd-folder";
-import { OTHER_HISTORY, relationOf, type CopyProgress } from "./history-copy";
+import { OTHER_HISTORY, compareHistory, type CopyProgress } from "./history-copy";
 
 /** What `prepared.json` says about the copy in `state/` beside it. */
 export interface PreparedRecord {
@@ -125,7 +125,7 @@ function fileProblem(directory: string, { files, isClosed }: PreparedRecord): st
 
 /** A restored cluster has the ids of the former one, so only its log or its rows tell it apart. */
 function historyProblem({ bookmark, progress }: PreparedRecord, etcd: EtcdDirectory): string | undefined {
-  const relation = etcd.withStore((store) => relationOf(progress, store));
+  const relation = etcd.withStore((store) => compareHistory(progress, store));
   if (relation === "other") return OTHER_HISTORY;
   if (etcd.hasBookmark(bookmark)) return undefined;
   if (!etcd.hasPurged(bookmark)) return "etcd's log does not go on from them: it was replaced since";

@@ -8,7 +8,7 @@
 import { join } from "node:path";
 import { InputFile } from "@quorate/etcd-data";
 import { RESTORED_TERM } from "@quorate/lifecycle";
-import { changeRecord, hasTakenOver, isEtcdDirectory, ownDirectoryIn, readRecord } from "@quorate/member-folder";
+import { changeRecord, hasTakenOver, isEtcdDirectory, resolveMemberDirectory, readRecord } from "@quorate/member-folder";
 import { etcdPaths, lastLogFile } from "./etcd-folder";
 import { writeInto } from "./stale-database";
 
@@ -27,7 +27,7 @@ export function isSeenRestore(databasePath: string): boolean {
  * @throws A file can't be written.
  */
 export function markRestore(directory: string, walDir: string | undefined): void {
-  const nodeDir = join(ownDirectoryIn(directory), "member");
+  const nodeDir = join(resolveMemberDirectory(directory), "member");
   if (readRecord(nodeDir).etcdRestore.isMarked === true) return;
   const paths = etcdPaths(directory, walDir);
   const log = isEtcdDirectory(directory) ? lastLogFile(paths) : undefined;

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { writeRecord, directoryIdOf, readMember, writeMember, memberDirectory } from "@quorate/member-folder";
+import { writeRecord, ensureDirectoryId, readMember, writeMember, memberDirectory } from "@quorate/member-folder";
 import { continueCluster } from "@quorate/raft-node";
 import { ACTIVE_RECORD } from "@quorate/lifecycle";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
@@ -79,7 +79,7 @@ describe("a data directory at the start of a member", () => {
   function beginTakeover(acceptor: Acceptor): void {
     markTakeover(directory, at("quorate"));
     writeTakeover(at("quorate"), { etcd: readEtcdDirectory({ directory }).last, acceptor });
-    directoryIdOf(at("quorate", "member"));
+    ensureDirectoryId(at("quorate", "member"));
   }
 
   async function takeOver(label: string): Promise<void> {

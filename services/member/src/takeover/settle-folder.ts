@@ -17,13 +17,13 @@ import {
   hasTakenOver,
   INSIDE_ETCD,
   isEtcdDirectory,
-  ownDirectoryIn,
+  resolveMemberDirectory,
 } from "@quorate/member-folder";
-import { repairOverlaidData, storedIdentityOf } from "@quorate/raft-node";
+import { repairOverlaidData, readIdentityFromDatabases } from "@quorate/raft-node";
 import { StorageLockedError, StorageFormatError } from "@quorate/storage";
 import type { Logger } from "@quorate/telemetry";
 import { lockHolder } from "../folder/lock-holder";
-import { contentsOf, problemTextIn, verdictOn, type MemberDirectoryOptions } from "./folder-facts";
+import { classifyMemberContents, describeDirectoryProblem, verdictOn, type MemberDirectoryOptions } from "./folder-facts";
 import { readEtcdDirectory } from "./left-by-etcd";
 import { expectedTakeoverMarker, listTakeoverMarkers, markTakeover, removeTakeoverMarkers } from "./takeover-mark";
 
@@ -51,7 +51,7 @@ export async function settleDirectory(
   if (verdict.kind === "refused") {
     // Whoever moves `member` away after this refusal has chosen the data of Quorate.
     if (verdict.problem.kind === "diverged") removeTakeoverMarkers(dataDir);
-    throw new StoredMemberError(problemTextIn(directory, verdict.problem));
+    throw new StoredMemberError(describeDirectoryProblem(directory, verdict.problem));
   }
   if (verdict.kind === "ignored") quarantineIgnored(directory, { logger });
   if (verdict.kind === "outdated")
@@ -59,13 +59,13 @@ export async function settleDirectory(
   const wasRestoredFromQuarantine = !hasTakenOver(directory) && restoreFromQuarantine(directory, { logger });
   // etcd may have run on that `member` meanwhile.
   if (wasRestoredFromQuarantine) return settleDirectory(options, { logger });
-  repairOverlaidData(join(ownDirectoryIn(directory), "member"), logger);
+  repairOverlaidData(join(resolveMemberDirectory(directory), "member"), logger);
   if (hasTakenOver(directory)) {
     // This also gives `member` back to a directory in which it was deleted to free the disk, so that it can be removed or replaced.
     return tryMarkTakeover(directory, { logger });
   }
-  if (contentsOf(directory) === "nothing") removeTakeoverMarkers(member);
-  if (contentsOf(directory) === "quorate" && isEtcdDirectory(directory))
+  if (classifyMemberContents(directory) === "nothing") removeTakeoverMarkers(member);
+  if (classifyMemberContents(directory) === "quorate" && isEtcdDirectory(directory))
     logger.warn(
       "etcd has run in this directory, without the data of Quorate. What clients wrote to it is not in this cluster. To read those writes, move snap " +
         "and wal into the directory member of a new directory, and start etcd there. Otherwise delete snap and wal",
@@ -99,7 +99,7 @@ async function quarantineFormer(
   const { directory } = options;
   const member = join(directory, "member");
   const dataDir = join(directory, INSIDE_ETCD);
-  const contents = contentsOf(directory);
+  const contents = classifyMemberContents(directory);
   // New data that can't be read are refused before anything is changed.
   if (contents === "etcd") readEtcdDirectory(options);
   const newIdentity = contents === "quorate" ? await readIdentityFromData(member) : undefined;
@@ -168,7 +168,7 @@ function restoreFromQuarantine(directory: string, { logger }: Dependencies): boo
 
 /** Reads a member's identity from its data. `member.json` is beside `member`, so it is missing if only that directory was copied in. */
 async function readIdentityFromData(member: string): Promise<Identity> {
-  const { identity, members } = await storedIdentityOf(member);
+  const { identity, members } = await readIdentityFromDatabases(member);
   const { memberName: name, memberId, clusterId, clusterName: cluster } = identity;
   const peers = members.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
   return { name, memberId, clusterId, cluster, origin: "founder", hasRun: true, peers };

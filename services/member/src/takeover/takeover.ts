@@ -1,6 +1,6 @@
 import { hexId, messageOf, pause, type Clock } from "@quorate/base";
 import { remedyText, reportForAwaitedVoter } from "@quorate/lifecycle";
-import { directoryIdOf, readRecord, StoredMemberError } from "@quorate/member-folder";
+import { ensureDirectoryId, readRecord, StoredMemberError } from "@quorate/member-folder";
 import { continueCluster } from "@quorate/raft-node";
 import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
@@ -18,7 +18,7 @@ import {
 } from "./ballot";
 import { Conversion, type ConvertedState } from "./convert";
 import type { EtcdDirectory } from "./etcd-folder";
-import { nameOf } from "./etcd-members";
+import { displayName } from "./etcd-members";
 import { Handovers, type HandoverDependencies, type Offered } from "./handover";
 import { isUnusedRestore } from "./restored-folder";
 import { TakeoverPeers, type PeerResponse } from "./takeover-peers";
@@ -110,7 +110,7 @@ export class Takeover {
     this.#record = readTakeover(dataDir) ?? beginTakeover(dataDir, directory.last);
     // Its log is gone. What is left of its state may be the only copy, and a conversion would replace it.
     if (readRecord(nodeDir).membership.state === "active") throw this.#lostDataError();
-    this.#directoryId = directoryIdOf(nodeDir);
+    this.#directoryId = ensureDirectoryId(nodeDir);
   }
 
   /** @throws {StoredMemberError} This member must not start. */
@@ -312,7 +312,7 @@ export class Takeover {
   ): Promise<{ readonly state: ConvertedState; readonly directories: Choice["directories"] } | string> {
     const handover = await handovers.fetch(source, await conversion.copied());
     if (typeof handover === "string") return handover;
-    const state = await conversion.asCopyOf(handover);
+    const state = await conversion.finishFromHandover(handover);
     if (state === undefined && this.#restoredRevision !== undefined)
       throw new StoredMemberError(
         `Cannot start ${this.options.name}: it was restored from another snapshot than ${this.#nameOf(source)}, whose cluster runs. Its own has ` +
@@ -406,7 +406,7 @@ export class Takeover {
   #nameOf(id: bigint): string {
     // Restored data have no names.
     if (id === this.#directory.memberId) return this.options.name;
-    return nameOf(this.#directory.members.all.find((member) => member.id === id) ?? { id, name: "" });
+    return displayName(this.#directory.members.all.find((member) => member.id === id) ?? { id, name: "" });
   }
 }
 

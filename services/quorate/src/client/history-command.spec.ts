@@ -1,5 +1,5 @@
 import { KeyValue, type KeyHistory, type KeyVersion } from "@quorate/client";
-import { endOf, renderHistory } from "./history-command";
+import { historyEndHint, renderHistory } from "./history-command";
 
 const version = (type: "put" | "delete", revision: number, value = ""): KeyVersion => ({
   type,
@@ -63,9 +63,9 @@ describe("quorate history", () => {
   });
 
   it("tells why the history ends", () => {
-    expect(endOf(history)).toBeUndefined();
-    expect(endOf({ ...history, more: true })).toContain("--limit");
-    expect(endOf({ ...history, compactRevision: 2 })).toContain("up to revision 2 was compacted");
-    expect(endOf({ ...history, versions: [] })).toBe("This key never existed.");
+    expect(historyEndHint(history)).toBeUndefined();
+    expect(historyEndHint({ ...history, more: true })).toContain("--limit");
+    expect(historyEndHint({ ...history, compactRevision: 2 })).toContain("up to revision 2 was compacted");
+    expect(historyEndHint({ ...history, versions: [] })).toBe("This key never existed.");
   });
 });

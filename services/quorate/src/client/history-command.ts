@@ -41,7 +41,7 @@ export function historyCommand(): Command {
       const history = await withClient(flags, (client) => client.history(key, { times: true, limit }));
       // Scripts parse the simple format, so its lines must stay stable when the output isn't a terminal.
       const isForScript = format === "simple" && !process.stdout.isTTY;
-      const views = versionViews(history.versions, { ...flags, isForPeople: !isForScript });
+      const views = versionViews(history.versions, { ...flags, isHumanReadable: !isForScript });
       const wantsBytes = format === "simple" && wantsHex(flags);
       const versions = views
         .map((view) => (wantsBytes && view.isHidden !== true ? { ...view, lines: undefined } : view))
@@ -53,7 +53,7 @@ export function historyCommand(): Command {
         process.stderr.write(`Written ${period}. -w table and -w json have the time of each version.\n`);
       if (views.some(({ isHidden }) => isHidden))
         process.stderr.write("The data of Secrets is hidden. --show-secrets shows it.\n");
-      const truncationHint = endOf(history);
+      const truncationHint = historyEndHint(history);
       // The hint goes to standard error, because scripts read standard output. The other formats have fields for it.
       if ((format === "simple" || format === "table") && truncationHint !== undefined) process.stderr.write(`${truncationHint}\n`);
     });
@@ -103,7 +103,7 @@ export function renderHistory(
 }
 
 /** Returns a hint that says why the listed history ends where it does, if older versions may exist or have existed. */
-export function endOf({ versions, compactRevision, more }: KeyHistory): string | undefined {
+export function historyEndHint({ versions, compactRevision, more }: KeyHistory): string | undefined {
   if (more) return "There are older versions. Raise --limit to see them.";
   if (compactRevision > 0)
     return `Older versions are gone: the history up to revision ${compactRevision} was compacted.`;

@@ -1,6 +1,6 @@
 import { pause } from "@quorate/base";
 import { Command } from "commander";
-import { clusterCommand, leaseIdOf, type OutputFlags } from "../connection/cluster-command";
+import { clusterCommand, parseLeaseId, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import {
   leaseText,
@@ -43,7 +43,7 @@ function revokeCommand(dialect: Dialect): Command {
     .description("revoke a lease, and delete the keys attached to it")
     .argument("<lease>", "the lease's id in hexadecimal")
     .action(async (lease: string, flags: OutputFlags) => {
-      const id = leaseIdOf("lease", lease);
+      const id = parseLeaseId("lease", lease);
       await printCall(
         { ...withKnownFormat(flags), changesSharedLeases: dialect === "etcdctl" },
         (client, options) => client.revokeLease(id, options),
@@ -59,7 +59,7 @@ function keepAliveCommand(dialect: Dialect): Command {
     .option("--once", "renew the lease only once")
     .action(async (lease: string, flags: OutputFlags & { readonly once?: boolean }) => {
       const format = parseOutputFormat(flags.writeOut);
-      const id = leaseIdOf("lease", lease);
+      const id = parseLeaseId("lease", lease);
       await withClient(
         { ...flags, followsQuorum: true, changesSharedLeases: dialect === "etcdctl" },
         async (client) => {
@@ -89,7 +89,7 @@ function timeToLiveCommand(): Command {
     .argument("<lease>", "the lease's id in hexadecimal")
     .option("--keys", "also show the keys attached to the lease")
     .action(async (lease: string, flags: OutputFlags & { readonly keys?: boolean }) => {
-      const id = leaseIdOf("lease", lease);
+      const id = parseLeaseId("lease", lease);
       const keys = flags.keys ?? false;
       await printCall(
         flags,

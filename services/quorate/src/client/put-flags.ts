@@ -1,6 +1,6 @@
 import type { PutOptions } from "@quorate/client";
 import { ToolExit, usageError } from "../terminal/command-error";
-import { leaseIdOf } from "../connection/cluster-command";
+import { parseLeaseId } from "../connection/cluster-command";
 import type { Dialect } from "./dialect";
 
 export interface PutFlags {
@@ -19,7 +19,7 @@ export function putOptions(flags: PutFlags, value: Uint8Array | undefined): PutO
   const { prevKv: previous = false, ignoreValue = false, ignoreLease = false } = flags;
   if (ignoreValue && value !== undefined)
     throw usageError("--ignore-value keeps the value of the key. Leave out the new one.");
-  const lease = flags.lease === undefined ? 0n : leaseIdOf("--lease", flags.lease);
+  const lease = flags.lease === undefined ? 0n : parseLeaseId("--lease", flags.lease);
   if (ignoreLease && lease !== 0n)
     throw usageError("--ignore-lease and --lease exclude one another.", ToolExit.FAILED);
   return { ...(lease !== 0n && { lease }), previous, ignoreValue, ignoreLease };

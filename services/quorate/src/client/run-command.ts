@@ -4,7 +4,7 @@ import { messageOf, pause } from "@quorate/base";
 import type { HeldLock } from "@quorate/client";
 import { systemReason } from "@quorate/options";
 import { CommandError } from "../terminal/command-error";
-import { exitCodeOf } from "../terminal/interruption";
+import { signalExitCode } from "../terminal/interruption";
 import { ProcessTree } from "./process-tree";
 
 const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -47,8 +47,8 @@ export async function runCommand(
   }
   const signal = await command.untilOthersEnded(awaitsBackground);
   // A command whose background work was interrupted hasn't succeeded.
-  if (child.exitCode === 0 && signal !== undefined) return exitCodeOf(signal);
-  return child.exitCode ?? exitCodeOf(child.signalCode ?? "SIGKILL");
+  if (child.exitCode === 0 && signal !== undefined) return signalExitCode(signal);
+  return child.exitCode ?? signalExitCode(child.signalCode ?? "SIGKILL");
 }
 
 /** Supervises a command that runs under a lock: forwards signals to it, and terminates it before the lock can pass to another holder. */

@@ -1,4 +1,4 @@
-import { editedText, textEncodingOf } from "@quorate/base";
+import { editedText, detectTextEncoding } from "@quorate/base";
 import {
   compare,
   operation,
@@ -10,7 +10,7 @@ import {
 import { CommandError, ToolExit, usageError } from "../terminal/command-error";
 import { goBoolean } from "@quorate/member";
 import { argToBytes, bytesToArg } from "../terminal/word-bytes";
-import { leaseIdOf } from "../connection/cluster-command";
+import { parseLeaseId } from "../connection/cluster-command";
 import type { Dialect } from "./dialect";
 import type { KeepsLease } from "./kept-leases";
 import { keepsLeaseByDefault, putOptions, type PutFlags } from "./put-flags";
@@ -36,7 +36,7 @@ export interface TransactionRules {
 
 /** Decodes a file as editors save it. Unless it is UTF-16, its bytes are kept, and so is a CR in a file whose lines end with LF. */
 export function transactionText(bytes: Buffer): string {
-  if (textEncodingOf(bytes) !== "utf-8") return editedText(bytes);
+  if (detectTextEncoding(bytes) !== "utf-8") return editedText(bytes);
   const text = bytesToArg(bytes);
   return text.includes("\n") ? text : text.replaceAll("\r", "\n");
 }
@@ -125,7 +125,7 @@ function parseCondition(line: string): Condition {
     case "value":
       return compare.value(key, operator, argToBytes(value));
     case "lease":
-      return compare.lease(key, operator, leaseIdOf("The value", value));
+      return compare.lease(key, operator, parseLeaseId("The value", value));
     default:
       throw usageError(`"${target}" in this condition is not one of version, create, mod, value, lease.`);
   }

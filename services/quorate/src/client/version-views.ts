@@ -25,7 +25,7 @@ export interface ViewOptions extends DifferenceFlags {
   /** Shows full values instead of differences. */
   readonly full?: boolean;
   /** False if a script may read the output. Then only Kubernetes objects are reformatted. */
-  readonly isForPeople: boolean;
+  readonly isHumanReadable: boolean;
 }
 
 /**
@@ -59,7 +59,7 @@ function putView(version: KeyVersion, older: KeyVersion | undefined, options: Vi
   const isDocument =
     comparison?.differences.some(({ path, lines }) => path !== "" || lines !== undefined) === true;
   const showsDifferences =
-    options.full !== true && (isKubernetes ? object.text !== "" : isDocument && options.isForPeople);
+    options.full !== true && (isKubernetes ? object.text !== "" : isDocument && options.isHumanReadable);
   const fullLines = isKubernetes ? (object.text.trimEnd() || `(${object.title})`).split("\n") : undefined;
   return {
     ...version,

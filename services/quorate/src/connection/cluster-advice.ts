@@ -3,8 +3,8 @@ import {
   cutOffProblem,
   majorityProblem,
   noLeaderProblem,
-  sitesOf,
-  situationOf,
+  groupBySite,
+  getRemedyContext,
   versionProblem,
   witnessProblem,
   type Overview,
@@ -25,7 +25,7 @@ const WITHOUT_LEADER =
 /** Returns why a member sees no leader, as far as the overview shows. etcd has no overview. */
 export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">): Promise<Advice> {
   const overview = await client.inspection.overview({ timeoutMs: OVERVIEW_TIMEOUT_MS }).catch(() => undefined);
-  if (overview !== undefined && situationOf(overview).hasLeader)
+  if (overview !== undefined && getRemedyContext(overview).hasLeader)
     return cutOffProblem(overview.members.filter(({ role }) => role === "leader"));
   const { text, remedy } =
     (overview && (majorityProblem(overview) ?? lostClaimProblem(overview))) ??
@@ -50,7 +50,7 @@ export async function statusRemarks(
     ...(await clusterAdvice(members, connection, status)),
     ...[versions, witness].filter((problem) => problem !== undefined),
   ];
-  return { advice, sites: sitesOf(overview?.members ?? []) };
+  return { advice, sites: groupBySite(overview?.members ?? []) };
 }
 
 /**

@@ -76,7 +76,7 @@ function rangeSwitches(command: Command): Command {
  * @param label The name of the argument, for the error message.
  * @throws {CommandError} It isn't hexadecimal.
  */
-export function leaseIdOf(label: string, text: string): bigint {
+export function parseLeaseId(label: string, text: string): bigint {
   try {
     return BigInt.asIntN(64, parseHexId(text));
   } catch {

@@ -14,7 +14,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { localCredentials, memberLogin, type MemberUser } from "@quorate/member";
-import { durationMsOf, withEtcdctlVariables } from "../endpoints/endpoint-settings";
+import { parseDurationFlag, withEtcdctlVariables } from "../endpoints/endpoint-settings";
 import { CommandError, usageError } from "../terminal/command-error";
 import { flagOf } from "../terminal/command-name";
 import type { ClusterAddress, ConnectionFlags } from "./cluster-address";
@@ -29,7 +29,7 @@ const DEFAULT_TIMEOUT_SECONDS = 5;
  *
  * @throws {CommandError} A flag that needs `--endpoints` is given without it.
  */
-export function endpointFlagsOf(
+export function resolveEndpointFlags(
   givenFlags: ConnectionFlags,
   env: NodeJS.ProcessEnv,
   isDevelopmentRunning = runsDevelopmentCluster,
@@ -53,7 +53,7 @@ export function endpointFlagsOf(
  *
  * @throws {CommandError} `admin/` is missing or corrupt.
  */
-export function installationOf(
+export function findInstallation(
   flags: ConnectionFlags,
   env = process.env,
 ): AdminDirectory | InstalledMember | undefined {
@@ -80,18 +80,18 @@ export function installationOf(
  * @param user Whose secret is taken from a member's data directory.
  * @throws {CommandError} `--data-dir` has no development cluster, `--timeout` is invalid, or `--endpoints` is given.
  */
-export async function clusterAddressOf(
+export async function resolveClusterAddress(
   givenFlags: ConnectionFlags,
   user: MemberUser = "admin",
 ): Promise<ClusterAddress> {
-  const installation = givenFlags.dataDir === undefined ? installationOf(givenFlags) : undefined;
+  const installation = givenFlags.dataDir === undefined ? findInstallation(givenFlags) : undefined;
   if (givenFlags.endpoints !== undefined && installation === undefined)
     throw usageError(
       "This command reaches the cluster only through a broker. Give --nats-url in place of --endpoints.",
     );
   const variables = givenFlags.endpoints === undefined ? process.env : {};
   const flags = { ...(await installationLogin(installation, user)), ...withBrokerLogin(givenFlags, variables, user) };
-  const timeoutMs = timeoutOf(flags);
+  const timeoutMs = parseRequestTimeoutMs(flags);
   const dataDir = resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
   const clusterFile = readClusterFile(dataDir);
   const devCluster = flags.cluster === undefined || flags.cluster === clusterFile?.cluster ? clusterFile : undefined;
@@ -120,7 +120,7 @@ export async function clusterAddressOf(
 /** Returns true if the user has chosen a cluster's brokers in some way. Otherwise a command would try any broker on this machine. */
 export function choosesCluster(flags: ConnectionFlags): boolean {
   const { natsUrl, dataDir } = { ...brokerFlagsFromEnv(process.env), ...flags };
-  return (natsUrl ?? dataDir ?? installationOf(flags)) !== undefined || runsDevelopmentCluster();
+  return (natsUrl ?? dataDir ?? findInstallation(flags)) !== undefined || runsDevelopmentCluster();
 }
 
 function runsDevelopmentCluster(): boolean {
@@ -181,9 +181,9 @@ function brokerFlagsFromEnv(env: NodeJS.ProcessEnv): ConnectionFlags {
  *
  * @throws {CommandError} The flag is invalid.
  */
-export function timeoutOf({ timeout, commandTimeout }: ConnectionFlags): number {
+export function parseRequestTimeoutMs({ timeout, commandTimeout }: ConnectionFlags): number {
   if (timeout === undefined && commandTimeout !== undefined)
-    return durationMsOf("--command-timeout", commandTimeout);
+    return parseDurationFlag("--command-timeout", commandTimeout);
   const seconds = timeout === undefined ? DEFAULT_TIMEOUT_SECONDS : Number(timeout.replace(/s$/, ""));
   if (!(seconds > 0)) throw usageError(`--timeout "${timeout ?? ""}" is not a number of seconds.`);
   return seconds * 1000;

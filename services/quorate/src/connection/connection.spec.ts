@@ -1,5 +1,5 @@
 import type { ConnectionFlags } from "./cluster-address";
-import { endpointFlagsOf } from "./cluster-resolver";
+import { resolveEndpointFlags } from "./cluster-resolver";
 
 const ETCDCTL = { ETCDCTL_ENDPOINTS: "env:1", ETCDCTL_CACERT: "ca" };
 
@@ -20,17 +20,17 @@ describe("endpointFlagsOf", () => {
       "flag:1",
     ],
   ])("takes %s", (_title, flags, env, endpoints) => {
-    expect(endpointFlagsOf(flags, env)?.endpoints).toBe(endpoints);
+    expect(resolveEndpointFlags(flags, env)?.endpoints).toBe(endpoints);
   });
 
   it("takes a development cluster that runs here before etcdctl's variable", () => {
-    expect(endpointFlagsOf({}, ETCDCTL, () => true)).toBeUndefined();
-    expect(endpointFlagsOf({ endpoints: "flag:1" }, ETCDCTL, () => true)?.endpoints).toBe("flag:1");
+    expect(resolveEndpointFlags({}, ETCDCTL, () => true)).toBeUndefined();
+    expect(resolveEndpointFlags({ endpoints: "flag:1" }, ETCDCTL, () => true)?.endpoints).toBe("flag:1");
   });
 
   it("completes the flags by etcdctl's variables", () => {
     const env = { ...ETCDCTL, ETCDCTL_INSECURE_SKIP_TLS_VERIFY: "true", ETCDCTL_DIAL_TIMEOUT: "1s" };
-    expect(endpointFlagsOf({ cacert: "own" }, env)).toEqual({
+    expect(resolveEndpointFlags({ cacert: "own" }, env)).toEqual({
       endpoints: "env:1",
       cacert: "own",
       insecureSkipTlsVerify: true,
@@ -39,7 +39,7 @@ describe("endpointFlagsOf", () => {
   });
 
   it("refuses a certificate without an address", () => {
-    expect(() => endpointFlagsOf({ insecureSkipTlsVerify: true }, {})).toThrow(
+    expect(() => resolveEndpointFlags({ insecureSkipTlsVerify: true }, {})).toThrow(
       "--insecure-skip-tls-verify is for a client address. Give --endpoints, too.",
     );
   });

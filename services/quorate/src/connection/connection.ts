@@ -4,8 +4,8 @@ import { EndpointPool } from "../endpoints/endpoint-pool";
 import { endpointSettings } from "../endpoints/endpoint-settings";
 import { EndpointTransport } from "../endpoints/endpoint-transport";
 import type { ClusterAddress, ConnectionFlags } from "./cluster-address";
-import { clusterAddressOf, endpointFlagsOf, timeoutOf } from "./cluster-resolver";
-import { credentialsOf } from "./credentials";
+import { resolveClusterAddress, resolveEndpointFlags, parseRequestTimeoutMs } from "./cluster-resolver";
+import { resolveCredentials } from "./credentials";
 import { DeniedRequest } from "./denied-request";
 import { brokerError } from "./unreachable-broker";
 
@@ -32,14 +32,14 @@ export async function withClient<T>(
   flags: ConnectionFlags,
   action: (client: QuorateClient, connection: ReachedCluster) => Promise<T>,
 ): Promise<T> {
-  const endpoints = endpointFlagsOf(flags, process.env);
+  const endpoints = resolveEndpointFlags(flags, process.env);
   if (endpoints !== undefined) return await withEndpoints(endpoints, action);
   const credentials = await loginOf(flags);
-  const address = await clusterAddressOf(flags);
+  const address = await resolveClusterAddress(flags);
   const { servers, cluster, isDevelopment } = address;
   const denied = new DeniedRequest();
   await using client = await connect(address, { denied, credentials });
-  return await denied.orResultOf(
+  return await denied.guard(
     action(client, { servers: servers.split(","), tls: address.flags, isDevelopment, cluster }),
   );
 }
@@ -48,7 +48,7 @@ async function loginOf(
   flags: ConnectionFlags,
   env: NodeJS.ProcessEnv = process.env,
 ): Promise<Credentials | undefined> {
-  const credentials = await credentialsOf(flags, env);
+  const credentials = await resolveCredentials(flags, env);
   return credentials && flags.healthIsEnough === true
     ? { ...credentials, healthIsEnough: true }
     : credentials;
@@ -65,7 +65,7 @@ export async function withEndpoints<T>(
   env: NodeJS.ProcessEnv = process.env,
 ): Promise<T> {
   using pool = new EndpointPool(endpointSettings(flags));
-  const timeoutMs = timeoutOf(flags);
+  const timeoutMs = parseRequestTimeoutMs(flags);
   const credentials = await loginOf(flags, env);
   await pool.connection();
   const transport = new EndpointTransport(pool);

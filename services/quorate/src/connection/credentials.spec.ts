@@ -1,5 +1,5 @@
 import type { ConnectionFlags } from "./cluster-address";
-import { credentialsOf } from "./credentials";
+import { resolveCredentials } from "./credentials";
 
 const ask = (user: string): Promise<string> => Promise.resolve(`typed by ${user}`);
 
@@ -15,7 +15,7 @@ describe("credentialsOf", () => {
     ["--user with a password in a variable", { user: "ann" }, { QUORATE_PASSWORD: "p" }, "ann p"],
     ["what is typed if there is no password", { user: "ann" }, {}, "ann typed by ann"],
   ])("takes %s", async (_title, flags, env, expected) => {
-    const found = await credentialsOf(flags, env, ask);
+    const found = await resolveCredentials(flags, env, ask);
     expect(found && "user" in found ? `${found.user} ${found.password}` : undefined).toBe(expected);
   });
 
@@ -23,11 +23,11 @@ describe("credentialsOf", () => {
     let asked = 0;
     const count = (): Promise<string> => Promise.resolve(`${(asked += 1)}`);
     for (let connection = 0; connection < 2; connection += 1)
-      expect(await credentialsOf({ user: "carl" }, {}, count)).toEqual({ user: "carl", password: "1" });
+      expect(await resolveCredentials({ user: "carl" }, {}, count)).toEqual({ user: "carl", password: "1" });
   });
 
   it("refuses a password without a user, and a user without a name", async () => {
-    await expect(credentialsOf({ password: "p" }, {}, ask)).rejects.toThrow("--password needs --user.");
-    await expect(credentialsOf({ user: ":p" }, {}, ask)).rejects.toThrow("--user has no name");
+    await expect(resolveCredentials({ password: "p" }, {}, ask)).rejects.toThrow("--password needs --user.");
+    await expect(resolveCredentials({ user: ":p" }, {}, ask)).rejects.toThrow("--user has no name");
   });
 });

@@ -18,7 +18,7 @@ const promptedPasswords = new Map<string, Promise<string>>();
  *
  * @throws {CommandError} The password is missing, and there is no terminal.
  */
-export async function credentialsOf(
+export async function resolveCredentials(
   flags: Pick<ConnectionFlags, "user" | "password">,
   env: NodeJS.ProcessEnv,
   prompt: (user: string) => Promise<string> = promptPassword,

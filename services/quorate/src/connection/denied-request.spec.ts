@@ -3,9 +3,9 @@ import { DeniedRequest } from "./denied-request";
 describe("a request that the broker refuses", () => {
   it("ends the command, and says that nothing was changed", async () => {
     const denied = new DeniedRequest();
-    expect(await denied.orResultOf(Promise.resolve(1))).toBe(1);
+    expect(await denied.guard(Promise.resolve(1))).toBe(1);
     denied.notice("quorate.prod.cluster.memberadd");
-    await expect(denied.orResultOf(new Promise(() => undefined))).rejects.toThrow(
+    await expect(denied.guard(new Promise(() => undefined))).rejects.toThrow(
       /does not allow this user to use quorate\.prod\.cluster\.memberadd, so nothing was changed\. .*--broker-credentials/,
     );
   });
@@ -16,7 +16,7 @@ describe("a request that the broker refuses", () => {
   ])("doubts the cluster's name only if the user's own inbox is refused: %s", async (subject, isDoubted) => {
     const denied = new DeniedRequest();
     denied.notice(subject);
-    const message = await denied.orResultOf(new Promise<string>(() => undefined)).catch(String);
+    const message = await denied.guard(new Promise<string>(() => undefined)).catch(String);
     expect(message.includes("--cluster")).toBe(isDoubted);
   });
 });

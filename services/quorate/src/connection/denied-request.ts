@@ -29,7 +29,7 @@ export class DeniedRequest {
    * @throws {CommandError} The broker has denied a request.
    * @throws The errors of `pending`.
    */
-  orResultOf<T>(pending: Promise<T>): Promise<T> {
+  guard<T>(pending: Promise<T>): Promise<T> {
     return Promise.race([pending, this.#denied.promise]);
   }
 }

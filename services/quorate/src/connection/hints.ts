@@ -3,7 +3,7 @@ import { shellQuote, commandName } from "../terminal/command-name";
 import { DATA_DIR_DEFAULT } from "./cluster-file";
 
 /** Returns the command line `quorate ARGS` for the development cluster in `dataDir`, ready to paste. */
-export function commandFor(dataDir: string, args: string, cwd = process.cwd()): string {
+export function devClusterCommand(dataDir: string, args: string, cwd = process.cwd()): string {
   const flag =
     dataDir === resolve(cwd, DATA_DIR_DEFAULT) ? "" : ` --data-dir ${shellQuote(shownPath(dataDir, cwd))}`;
   return `${commandName()} ${args}${flag}`;

@@ -1,14 +1,14 @@
 /** Reads what `quorate init` has set up on this machine: a member's settings, or the administrator's directory. */
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { s3FilesIn, type S3Files } from "@quorate/backup";
+import { s3FilesFromEnv, type S3Files } from "@quorate/backup";
 import { hasErrorCode, messageOf } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import type { KnownBackups } from "@quorate/raft-node";
 import { AdminFiles } from "../installation/admin-files";
 import {
   DATA_DIRECTORY,
-  dropInOf,
+  dropInPath,
   LOCAL_BACKUPS,
   MEMBER_UNITS,
   PORTS,
@@ -55,7 +55,7 @@ export interface AdminDirectory {
  * @throws {CommandError} There is such a member, but this user may not read its settings.
  */
 export function installedMember(root = "/"): InstalledMember | undefined {
-  const unit = MEMBER_UNITS.findLast((candidate) => existsSync(join(root, dropInOf(candidate))));
+  const unit = MEMBER_UNITS.findLast((candidate) => existsSync(join(root, dropInPath(candidate))));
   const [generated, ...overrides] = unit === undefined ? [] : settingsFilesOf(root, unit);
   if (unit === undefined || generated === undefined) return undefined;
   const member = readEnvironmentFiles([generated, ...overrides]);
@@ -162,12 +162,12 @@ function readAdminDirectory(path: string): {
 }
 
 function s3SettingsIn(variables: Readonly<Record<string, string>>): S3Files {
-  return { ...s3FilesIn(variables), variables };
+  return { ...s3FilesFromEnv(variables), variables };
 }
 
 /** Returns the environment files that a unit's drop-in lists. Later ones override earlier ones. */
 function settingsFilesOf(root: string, unit: string): string[] {
-  const lines = readSettingsText(join(root, dropInOf(unit))).matchAll(/^EnvironmentFile=-?(\/.*)$/gm);
+  const lines = readSettingsText(join(root, dropInPath(unit))).matchAll(/^EnvironmentFile=-?(\/.*)$/gm);
   return [...lines].map(([, path]) => join(root, path!));
 }
 

@@ -2,7 +2,7 @@ import { messageOf, splitLogin } from "@quorate/base";
 import { fetchBrokerInfo, type BrokerTlsSettings } from "@quorate/transport-nats";
 import { CommandError, usageError } from "../terminal/command-error";
 import { commandName } from "../terminal/command-name";
-import { brokerNameOf, localNatsUrl, NATS_PORTS } from "@quorate/member";
+import { parseBrokerName, localNatsUrl, NATS_PORTS } from "@quorate/member";
 import { findRespondingClusters } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
 import { CLUSTER_DEFAULT } from "./cluster-file";
@@ -99,7 +99,7 @@ async function probeBrokers(urls: readonly string[], tls?: BrokerTlsSettings): P
   const probes = await Promise.all(
     urls.map((url) =>
       fetchBrokerInfo(url, PROBE_TIMEOUT_MS, tls).then(
-        ({ cluster }) => [{ url, name: cluster && (brokerNameOf(cluster)?.cluster ?? cluster) }],
+        ({ cluster }) => [{ url, name: cluster && (parseBrokerName(cluster)?.cluster ?? cluster) }],
         (error: unknown) => (isRefused((error as Error).cause) ? [] : [{ url, name: undefined }]),
       ),
     ),

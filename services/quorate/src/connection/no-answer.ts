@@ -3,7 +3,7 @@ import { AccessError, type QuorateClient } from "@quorate/client";
 import { leaderlessAdvice } from "./cluster-advice";
 import { findRespondingClusters } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
-import { clusterAddressOf, endpointFlagsOf } from "./cluster-resolver";
+import { resolveClusterAddress, resolveEndpointFlags } from "./cluster-resolver";
 import { withClient } from "./connection";
 import { failureBehind } from "./error-advice";
 import { findUnresponsiveMembers } from "./silent-home";
@@ -34,12 +34,12 @@ export async function diagnoseTimeout(connectionFlags: ConnectionFlags): Promise
     return "The cluster works, but this call took too long. Try again, or wait longer with --timeout SECONDS.";
   if (Array.isArray(unresponsive))
     return `The gateway runs, but gets no answer from ${unresponsive.join(", ")}. Its status and snapshots need its --home-member. Run \`quorate doctor\` for the next step.`;
-  const endpoints = endpointFlagsOf(flags, process.env)?.endpoints;
+  const endpoints = resolveEndpointFlags(flags, process.env)?.endpoints;
   if (endpoints !== undefined)
     return unresponsive === "all"
       ? `A gateway runs at ${hideCredentials(endpoints)}, but ${NO_MEMBER}`
       : `Nothing answers at ${hideCredentials(endpoints)}. The member may be stopped or hang, or this machine may not reach it.`;
-  const address = await clusterAddressOf(flags);
+  const address = await resolveClusterAddress(flags);
   const clusters = await findRespondingClusters(address).catch((): string[] => []);
   const { cluster, servers } = address;
   const shownServers = hideCredentials(servers);

@@ -1,6 +1,6 @@
 import type { S3Files } from "@quorate/backup";
 import { useAwsEnvironment } from "../../../../libs/backup/testing/aws-environment";
-import { addressOf, useS3Settings } from "./s3-settings";
+import { resolveStoreAddress, useS3Settings } from "./s3-settings";
 
 const PROXY = "http://proxy.test:3128";
 const s3Files = { endpoint: "https://s3.test", region: "north", variables: { HTTPS_PROXY: PROXY } };
@@ -33,7 +33,7 @@ describe("the S3 settings of an installed agent", () => {
 
   it("give the address that the agent reports, whatever the operator's variables say", async () => {
     useAwsEnvironment({ AWS_ENDPOINT_URL_S3: "https://other.test" });
-    expect(await addressOf("s3://backups/prod", s3Files)).toBe(
+    expect(await resolveStoreAddress("s3://backups/prod", s3Files)).toBe(
       "s3://backups/prod/?endpoint=https://s3.test&region=north",
     );
   });

@@ -32,7 +32,7 @@ export async function useS3Settings(
  *
  * @param knownFiles As for {@link useS3Settings}.
  */
-export async function addressOf(target: string, knownFiles?: S3Files): Promise<string> {
+export async function resolveStoreAddress(target: string, knownFiles?: S3Files): Promise<string> {
   using _settings = await useS3Settings(target, knownFiles);
   return await locateOrKeep(target);
 }

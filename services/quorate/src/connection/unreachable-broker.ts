@@ -3,7 +3,7 @@ import { hideCredentials, messageOf } from "@quorate/base";
 import { BrokerAccessError, BrokerClosedError, BrokerTlsError } from "@quorate/transport-nats";
 import { CommandError } from "../terminal/command-error";
 import { DATA_DIR_DEFAULT, readClusterFile } from "./cluster-file";
-import { commandFor, shownPath } from "./hints";
+import { devClusterCommand, shownPath } from "./hints";
 import type { ClusterAddress } from "./cluster-address";
 
 /** Returns the error for a failed connection to a broker, with advice. */
@@ -40,12 +40,12 @@ function developmentText({ flags }: ClusterAddress, shownServers: string): strin
   const file = readClusterFile(dataDir);
   const cluster = `the development cluster in ${shownPath(dataDir)}`;
   if (file?.supervisor === undefined)
-    return `Cannot reach ${cluster}: it is stopped. Start it with \`${commandFor(dataDir, "dev")}\`, or name another cluster: --endpoints HOST:2379, or --nats-url.`;
+    return `Cannot reach ${cluster}: it is stopped. Start it with \`${devClusterCommand(dataDir, "dev")}\`, or name another cluster: --endpoints HOST:2379, or --nats-url.`;
   const broker = file.processes.find(({ service }) => service === "nats-server");
   const remedy =
     broker === undefined
       ? "Start it again."
-      : `Start it with \`${commandFor(dataDir, `dev start ${broker.name}`)}\`.`;
+      : `Start it with \`${devClusterCommand(dataDir, `dev start ${broker.name}`)}\`.`;
   return `Cannot reach ${cluster}: its broker doesn't answer at ${shownServers}. ${remedy}`;
 }
 

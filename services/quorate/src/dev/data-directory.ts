@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { readSmallFile } from "@quorate/files";
-import { namesIn, systemReason } from "@quorate/options";
+import { listDataDirectory, systemReason } from "@quorate/options";
 import { writeJsonFile } from "@quorate/storage";
 import { CommandError } from "../terminal/command-error";
 import {
@@ -67,7 +67,7 @@ export function writeTopology(dataDir: string, topology: Topology): void {
 function wipe(dataDir: string): void {
   if (!existsSync(dataDir)) return;
   if (!statSync(dataDir).isDirectory()) throw new CommandError(`--data-dir ${dataDir} is not a directory.`);
-  const names = namesIn(dataDir);
+  const names = listDataDirectory(dataDir);
   if (names.length > 0 && !names.includes("topology.json")) {
     throw new CommandError(
       `${dataDir} was not made by \`quorate dev\`, so --fresh does not delete its files. Choose another --data-dir.`,
@@ -77,7 +77,7 @@ function wipe(dataDir: string): void {
 }
 
 function checkUnused(dataDir: string): void {
-  if (namesIn(dataDir).some((name) => name !== "logs")) {
+  if (listDataDirectory(dataDir).some((name) => name !== "logs")) {
     throw new CommandError(`${dataDir} holds files that are not a cluster's. Choose another --data-dir.`);
   }
 }

@@ -9,14 +9,14 @@ import { NATS_PORTS } from "@quorate/member";
 import { openDataDirectory, readTopology } from "./data-directory";
 import { runDetached, reportStart } from "./detach";
 import { prepareDevBroker } from "./dev-broker";
-import { ownWitnessIn, parseDevOptions, type DevFlags, type DevOptions } from "./dev-options";
+import { localWitnessDirectory, parseDevOptions, type DevFlags, type DevOptions } from "./dev-options";
 import { unknownVariables, variableWarnings } from "@quorate/options";
 import {
   findNatsServer,
   findProgram,
   natsServerInstallation,
   accepts,
-  addressOf,
+  parseHostAndPort,
   freePort,
   isPortFree,
   PortReservations,
@@ -24,7 +24,7 @@ import {
 import { parseGatewayOptions } from "@quorate/kv-gateway";
 import { loadEngine, parseNodeOptions } from "@quorate/raft-node";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
-import { commandFor } from "../connection/hints";
+import { devClusterCommand } from "../connection/hints";
 import { stopOrphans } from "./orphans";
 import { renderLogLine } from "./log-line";
 import { planProcesses, type ProcessPlan } from "./process-plan";
@@ -47,7 +47,7 @@ export async function devCommand(flags: DevFlags): Promise<void> {
   warnOfUnknownVariables();
   if (await isSupervisorRunning(controlPath(options.dataDir))) {
     throw new CommandError(
-      `A development cluster already runs in ${options.dataDir}. Stop it with \`${commandFor(options.dataDir, "dev stop")}\`, or use another --data-dir.`,
+      `A development cluster already runs in ${options.dataDir}. Stop it with \`${devClusterCommand(options.dataDir, "dev stop")}\`, or use another --data-dir.`,
     );
   }
   const stopped = await stopOrphans(readClusterFile(options.dataDir));
@@ -56,7 +56,7 @@ export async function devCommand(flags: DevFlags): Promise<void> {
   const natsServer = await checkBroker(options.natsUrl);
   prepareEngine();
   const topology = openDataDirectory(options);
-  if (flags.witness === true) mkdirSync(ownWitnessIn(options.dataDir), { recursive: true });
+  if (flags.witness === true) mkdirSync(localWitnessDirectory(options.dataDir), { recursive: true });
   if (options.detach) console.log(await runDetached(options));
   else await supervise({ ...options, cluster: topology.cluster }, natsServer, flags.supervised ?? false);
 }
@@ -89,7 +89,7 @@ function prepareEngine(): void {
  */
 async function checkClientUrls(urls: readonly string[], isFree = isPortFree): Promise<void> {
   for (const url of urls) {
-    const { host, port } = addressOf(url);
+    const { host, port } = parseHostAndPort(url);
     if (await isFree(host, port)) continue;
     const { hostname } = new URL(url);
     const free = await freePort(host, port < 55_536 ? port + 10_000 : 0).catch(() => undefined);
@@ -119,7 +119,7 @@ function checkSchedule(schedule: string | undefined): void {
  */
 async function checkBroker(natsUrl: string | undefined): Promise<string | undefined> {
   if (natsUrl !== undefined) {
-    const { host, port } = addressOf(natsUrl);
+    const { host, port } = parseHostAndPort(natsUrl);
     if (await accepts(host, port, NATS_PROBE_MS)) return undefined;
     throw new CommandError(
       `No broker answers at ${hideCredentials(natsUrl)}. Start one there, or leave out --nats-url: then \`quorate dev\` starts one.`,

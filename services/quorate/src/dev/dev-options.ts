@@ -140,7 +140,7 @@ export function parseDevOptions(flags: DevFlags): DevOptions {
 }
 
 /** The directory of `--witness` without an address. */
-export function ownWitnessIn(dataDir: string): string {
+export function localWitnessDirectory(dataDir: string): string {
   return resolve(dataDir, "witness");
 }
 
@@ -170,7 +170,7 @@ function parseNodeFlags(flags: DevFlags): Record<string, string> {
     "scrub-interval": flags.scrubInterval,
     witness:
       flags.witness === true
-        ? pathToFileURL(ownWitnessIn(flags.dataDir ?? DATA_DIR_DEFAULT)).href
+        ? pathToFileURL(localWitnessDirectory(flags.dataDir ?? DATA_DIR_DEFAULT)).href
         : flags.witness,
   }).filter((flag): flag is [string, string] => flag[1] !== undefined);
   try {

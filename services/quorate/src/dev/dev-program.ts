@@ -1,14 +1,14 @@
 import { resolve } from "node:path";
 import { hideCredentials } from "@quorate/base";
 import { Command, Option } from "commander";
-import { credentialsOf } from "../connection/credentials";
+import { resolveCredentials } from "../connection/credentials";
 import { devCommand } from "./dev-command";
 import { DATA_DIR_DEFAULT, readClusterFile } from "../connection/cluster-file";
 import type { DevFlags } from "./dev-options";
 import { type ControlRequest, requestSupervisor, controlPath, isSupervisorRunning } from "./control";
 import { CommandError, RelayedError } from "../terminal/command-error";
 import { tellTerminal, withProgress } from "../terminal/progress-line";
-import { commandFor } from "../connection/hints";
+import { devClusterCommand } from "../connection/hints";
 import { stopOrphans } from "./orphans";
 import { processTable } from "./summary";
 
@@ -94,13 +94,13 @@ export function devProgram(): Command {
     .description("add a member; it starts as a learner and votes once it has caught up")
     .option("--learner", "don't promote the learner");
   withDataDir(add).action(async (flags: DevFlags & { learner?: boolean }) => {
-    const credentials = await credentialsOf({}, process.env);
+    const credentials = await resolveCredentials({}, process.env);
     await send(flags, { command: "add", learner: flags.learner ?? false, credentials });
   });
   subcommand(dev, "remove", "remove a member, and delete its data")
     .argument("<name>", "n1, ...")
     .action(async (name: string, flags: DevFlags) => {
-      await send(flags, { command: "remove", name, credentials: await credentialsOf({}, process.env) });
+      await send(flags, { command: "remove", name, credentials: await resolveCredentials({}, process.env) });
     });
   subcommand(dev, "stop", "stop the whole cluster").action((flags: DevFlags) =>
     send(flags, { command: "stop" }),
@@ -142,7 +142,7 @@ async function controlCommand(dataDir: string, request: ControlRequest): Promise
         return `The supervisor had been killed. Stopped its processes: ${stopped.join(", ")}.`;
     }
     throw new CommandError(
-      `No development cluster runs in ${dataDir}. Start one with \`${commandFor(dataDir, "dev")}\`, or give the --data-dir of the one that runs.`,
+      `No development cluster runs in ${dataDir}. Start one with \`${devClusterCommand(dataDir, "dev")}\`, or give the --data-dir of the one that runs.`,
     );
   }
   const response = await withProgress(

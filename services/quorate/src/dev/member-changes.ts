@@ -4,7 +4,7 @@ import { hexId, parseHexId, pause, messageOf } from "@quorate/base";
 import { QuorateClient, QuorateError, type Credentials, type Member } from "@quorate/client";
 import { CommandError } from "../terminal/command-error";
 import { readTopology, writeTopology } from "./data-directory";
-import { commandFor } from "../connection/hints";
+import { devClusterCommand } from "../connection/hints";
 import { nextName, presentMembers, withMember, withoutMember } from "./topology";
 
 export interface MemberChangeOptions {
@@ -38,7 +38,7 @@ export async function addMember(
   start();
   await untilStarted(client, name, member.id);
   if (staysLearner)
-    return `Added ${name}, a learner: \`${commandFor(dataDir, `member promote ${hexId(member.id)}`)}\` lets it vote.`;
+    return `Added ${name}, a learner: \`${devClusterCommand(dataDir, `member promote ${hexId(member.id)}`)}\` lets it vote.`;
   await promote(client, name, member.id, dataDir);
   return `Added ${name}, which has caught up and votes.`;
 }
@@ -96,7 +96,7 @@ async function promote(client: QuorateClient, name: string, id: bigint, dataDir:
       // An earlier attempt may have succeeded without a response.
       if (await isListed(client, id, (member) => !member.isLearner)) return;
       if (performance.now() > deadline) {
-        const retryCommand = `\`${commandFor(dataDir, `member promote ${hexId(id)}`)}\``;
+        const retryCommand = `\`${devClusterCommand(dataDir, `member promote ${hexId(id)}`)}\``;
         throw new CommandError(`${name} runs, but is still a learner (${messageOf(error)}). Try ${retryCommand}.`);
       }
     }

@@ -1,7 +1,7 @@
 import { pause, messageOf } from "@quorate/base";
 import { AccessError, QuorateClient, QuorateError } from "@quorate/client";
 import { CommandError } from "../terminal/command-error";
-import { accepts, addressOf } from "@quorate/programs";
+import { accepts, parseHostAndPort } from "@quorate/programs";
 
 export interface ReadinessOptions {
   readonly cluster: string;
@@ -56,7 +56,7 @@ async function checkReady({ cluster, natsUrl, clientUrls }: ReadinessOptions): P
   const listed = await listedUrls(client);
   for (const url of clientUrls) {
     if (listed?.includes(url) === false) throw new CommandError(`no member has made ${url} known yet`);
-    const { host, port } = addressOf(url);
+    const { host, port } = parseHostAndPort(url);
     if (!(await accepts(host, port, ATTEMPT_MS))) throw new CommandError(`no gateway listens on ${url}`);
   }
 }

@@ -1,7 +1,7 @@
 import { voterCountAdvice } from "@quorate/options";
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import type { ClusterProcess } from "../connection/cluster-file";
-import { commandFor, shownPath } from "../connection/hints";
+import { devClusterCommand, shownPath } from "../connection/hints";
 import { table } from "../output/output-format";
 import { shellQuote } from "../terminal/command-name";
 
@@ -11,7 +11,7 @@ export function processTable(processes: readonly ClusterProcess[]): string {
     const address = clientUrl ?? url ?? (memberId === undefined ? "" : `member ${memberId}`);
     return [name, service, status, String(pid ?? "-"), address];
   });
-  return textOf(table(["NAME", "SERVICE", "STATUS", "PID", "WHERE"], rows)).trimEnd();
+  return decodeUtf8(table(["NAME", "SERVICE", "STATUS", "PID", "WHERE"], rows)).trimEnd();
 }
 
 export interface SummaryOptions {
@@ -40,9 +40,9 @@ export function summary(options: SummaryOptions): string {
     ...(advice === undefined ? [] : [`Note: ${advice.text}. ${advice.remedy}`]),
     ...clientUrls.slice(0, 1).map((url) => `See it in a browser: ${url}`),
     "Try:",
-    `  ${hasEtcdctl ? `etcdctl --endpoints=${shellQuote(endpoints)} put greeting hello` : commandFor(dataDir, "put greeting hello")}`,
-    `  ${commandFor(dataDir, "get greeting")}`,
-    `  ${commandFor(dataDir, "dev kill n1")}`,
-    detached ? `Stop it with: ${commandFor(dataDir, "dev stop")}` : "Stop it with Ctrl-C.",
+    `  ${hasEtcdctl ? `etcdctl --endpoints=${shellQuote(endpoints)} put greeting hello` : devClusterCommand(dataDir, "put greeting hello")}`,
+    `  ${devClusterCommand(dataDir, "get greeting")}`,
+    `  ${devClusterCommand(dataDir, "dev kill n1")}`,
+    detached ? `Stop it with: ${devClusterCommand(dataDir, "dev stop")}` : "Stop it with Ctrl-C.",
   ].join("\n");
 }

@@ -1,11 +1,11 @@
 import { pause } from "@quorate/base";
-import { accepts, addressOf } from "@quorate/programs";
+import { accepts, parseHostAndPort } from "@quorate/programs";
 import { CommandError } from "../terminal/command-error";
 import { withProgress } from "../terminal/progress-line";
 import { writeClusterFile, type ClusterProcess } from "../connection/cluster-file";
 import { serveControl, type ControlRequest, controlPath } from "./control";
 import { markInitialized } from "./data-directory";
-import { commandFor } from "../connection/hints";
+import { devClusterCommand } from "../connection/hints";
 import { ManagedProcess } from "./managed-process";
 import { addMember, removeMember } from "./member-changes";
 import { ProcessLog } from "./process-log";
@@ -110,7 +110,7 @@ export class Supervisor {
   }
 
   async #waitForBroker(): Promise<void> {
-    const { host, port } = addressOf(this.options.brokerUrl);
+    const { host, port } = parseHostAndPort(this.options.brokerUrl);
     const deadline = performance.now() + BROKER_TIMEOUT_MS;
     while (!(await accepts(host, port, 500))) {
       const reason = this.#startFailure();
@@ -133,7 +133,7 @@ export class Supervisor {
   #manage(plan: ProcessPlan): ManagedProcess {
     const log = new ProcessLog(this.options.dataDir, plan.name, this.dependencies.showLine);
     const { report } = this.dependencies;
-    const startHint = commandFor(this.options.dataDir, `dev start ${plan.name}`);
+    const startHint = devClusterCommand(this.options.dataDir, `dev start ${plan.name}`);
     return new ManagedProcess(plan, {
       log,
       brokerUrl: this.options.brokerUrl,
@@ -263,11 +263,11 @@ async function perform(
     case "kill":
       if (!isRunning && process.status !== "restarting") throw new CommandError(`${name} does not run.`);
       await process.kill();
-      return `Killed ${name}; \`${commandFor(dataDir, `dev start ${name}`)}\` brings it back.`;
+      return `Killed ${name}; \`${devClusterCommand(dataDir, `dev start ${name}`)}\` brings it back.`;
     case "pause":
       if (!isRunning) throw new CommandError(`${name} does not run.`);
       process.pause();
-      return `Paused ${name}; \`${commandFor(dataDir, `dev resume ${name}`)}\` lets it go on.`;
+      return `Paused ${name}; \`${devClusterCommand(dataDir, `dev resume ${name}`)}\` lets it go on.`;
     case "resume":
       if (process.status !== "paused") throw new CommandError(`${name} is not paused.`);
       process.resume();

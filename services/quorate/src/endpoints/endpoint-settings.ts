@@ -39,7 +39,7 @@ export function withEtcdctlVariables(flags: EndpointFlags, env: NodeJS.ProcessEn
     env[variable] ? [[flag, env[variable]] as const] : [],
   );
   const { insecureSkipTlsVerify, ...texts } = Object.fromEntries(fromEnv);
-  const skipsVerification = booleanOf(VARIABLES.insecureSkipTlsVerify, insecureSkipTlsVerify ?? "false");
+  const skipsVerification = parseBooleanFlag(VARIABLES.insecureSkipTlsVerify, insecureSkipTlsVerify ?? "false");
   return { ...texts, insecureSkipTlsVerify: skipsVerification, ...flags };
 }
 
@@ -52,13 +52,13 @@ export function endpointSettings(flags: EndpointFlags & { readonly endpoints: st
   const { endpoints, cacert, cert, key, insecureSkipTlsVerify = false, insecureTransport = "true" } = flags;
   if ((cert === undefined) !== (key === undefined)) throw usageError("--cert and --key need each other.");
   const hasFiles = cacert !== undefined || cert !== undefined;
-  const usesTls = hasFiles || !booleanOf("--insecure-transport", insecureTransport);
+  const usesTls = hasFiles || !parseBooleanFlag("--insecure-transport", insecureTransport);
   const addresses = parseEndpoints(endpoints, usesTls);
   const files = { cert, key, trustedCa: cacert, flags: TLS_FLAGS };
   const expects = insecureSkipTlsVerify ? "anybody" : "server";
   return {
     addresses,
-    dialTimeoutMs: durationMsOf("--dial-timeout", flags.dialTimeout ?? DIAL_TIMEOUT),
+    dialTimeoutMs: parseDurationFlag("--dial-timeout", flags.dialTimeout ?? DIAL_TIMEOUT),
     bytesMax: {
       request: wholeNumber("--max-request-bytes", flags.maxRequestBytes || "0") || Infinity,
       response: wholeNumber("--max-recv-bytes", flags.maxRecvBytes || "0") || Infinity,
@@ -72,7 +72,7 @@ export function endpointSettings(flags: EndpointFlags & { readonly endpoints: st
  *
  * @throws {CommandError} The text is not a positive time such as 5s.
  */
-export function durationMsOf(flag: string, text: string): number {
+export function parseDurationFlag(flag: string, text: string): number {
   const milliseconds = goDurationMs(text);
   if (milliseconds !== undefined && milliseconds > 0) return milliseconds;
   throw usageError(`${flag} "${text}" is not a time such as 5s or 1m30s.`, ToolExit.FAILED);
@@ -83,7 +83,7 @@ export function durationMsOf(flag: string, text: string): number {
  *
  * @throws {CommandError} The text is neither true nor false.
  */
-export function booleanOf(name: string, text: string | boolean): boolean {
+export function parseBooleanFlag(name: string, text: string | boolean): boolean {
   const value = typeof text === "boolean" ? text : goBoolean(text);
   if (value === undefined) throw usageError(`${name} "${text}" is neither true nor false.`, ToolExit.FAILED);
   return value;

@@ -9,7 +9,7 @@ import {
   failureWithText,
   grpcPathOf,
   batchOperation,
-  operationAt,
+  operationForSubject,
 } from "@quorate/protocol";
 import type { EndpointPool } from "./endpoint-pool";
 import { EndpointWatch, type EndpointWatchListener } from "./endpoint-watch";
@@ -60,7 +60,7 @@ export class EndpointTransport implements EndpointConnection {
       const bytes = encodeBatchResponse(await Promise.all(calls));
       return { kind: "answer", payload: bytes, headers: undefined };
     }
-    const name = operationAt(operation);
+    const name = operationForSubject(operation);
     if (name === undefined) {
       return toRequestResult(
         failed(GrpcCode.UNIMPLEMENTED, `${operation} is only served by a broker: give --nats-url`, false),

@@ -3,7 +3,7 @@ import { AccessError, QuorateError } from "@quorate/client";
 import {
   accessReasonOf,
   failureNamed,
-  quotaErrorOf,
+  toQuotaError,
   type LoginSession,
   type RequestLogin,
   type WatchListener,
@@ -173,7 +173,7 @@ export class EndpointWatch implements WatchStream {
 
   #fail(refusal: Omit<GrpcStatus, "code">): void {
     const message = `the watch was refused: ${refusal.message}`;
-    const overQuota = quotaErrorOf(refusal, message);
+    const overQuota = toQuotaError(refusal, message);
     if (overQuota !== undefined) return this.#end(overQuota);
     const failure = failureNamed(refusal.name, refusal.message.replace(GO_STATUS_PREFIX, ""));
     const access = accessReasonOf(failure);

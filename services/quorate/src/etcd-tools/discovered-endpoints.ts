@@ -1,7 +1,7 @@
 import type { SrvRecord } from "node:dns";
 import { resolveSrv } from "node:dns/promises";
 import { dnsSearchNames } from "@quorate/options";
-import { booleanOf } from "../endpoints/endpoint-settings";
+import { parseBooleanFlag } from "../endpoints/endpoint-settings";
 import { CommandError, ToolExit, usageError } from "../terminal/command-error";
 
 export interface DiscoveryFlags {
@@ -12,7 +12,7 @@ export interface DiscoveryFlags {
 
 /** Rejects `--insecure-discovery=false`. With it, etcdctl requires the domain in each certificate. Continuing without that check would trust more than the user wants. */
 export function refuseSecureDiscovery({ discoverySrv, insecureDiscovery }: DiscoveryFlags): void {
-  if (discoverySrv && !booleanOf("--insecure-discovery", insecureDiscovery || "true"))
+  if (discoverySrv && !parseBooleanFlag("--insecure-discovery", insecureDiscovery || "true"))
     throw usageError(
       "--insecure-discovery=false is not supported. Give --endpoints in place of the domain.",
       ToolExit.UNSUPPORTED,

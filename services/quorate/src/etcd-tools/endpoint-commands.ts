@@ -1,4 +1,4 @@
-import { copyOf, messageOf, utf8 } from "@quorate/base";
+import { copyBytes, messageOf, utf8 } from "@quorate/base";
 import { accessReasonOf } from "@quorate/client/internal";
 import { GrpcCode, type GrpcAddress } from "@quorate/grpc";
 import { Command, Option } from "commander";
@@ -16,7 +16,7 @@ import {
 } from "./endpoint-output";
 import type { EtcdctlFlags } from "./etcdctl-flags";
 import { NO_DEFRAG_OF_DIRECTORIES } from "./needless-commands";
-import { accessOf, EndpointError, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
+import { resolveEndpointAccess, EndpointError, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
 import { wholeNumber } from "../terminal/whole-number";
 
 interface MemberFlags extends Omit<EtcdctlFlags, "cluster"> {
@@ -124,7 +124,7 @@ async function printStatuses(flags: MemberFlags): Promise<void> {
 async function printHashes(flags: MemberFlags): Promise<void> {
   const { HashKVRequest, HashKVResponse } = etcdserverpb;
   const format = parseOutputFormat(flags.writeOut);
-  const request = copyOf(HashKVRequest.encode({ revision: wholeNumber("--rev", flags.rev ?? "0") }).finish());
+  const request = copyBytes(HashKVRequest.encode({ revision: wholeNumber("--rev", flags.rev ?? "0") }).finish());
   const hashes = await callEachMember(
     flags,
     (text) => `get the hash of endpoint ${text}`,
@@ -164,7 +164,7 @@ async function callEachMember<T>(
 }
 
 async function accessToMembers({ cluster, ...flags }: MemberFlags): Promise<EndpointAccess> {
-  if (cluster !== true) return await accessOf(flags);
+  if (cluster !== true) return await resolveEndpointAccess(flags);
   const members = await withClient(flags, (client) => client.members());
-  return await accessOf({ ...flags, endpoints: members.flatMap(({ clientUrls }) => clientUrls).join() });
+  return await resolveEndpointAccess({ ...flags, endpoints: members.flatMap(({ clientUrls }) => clientUrls).join() });
 }

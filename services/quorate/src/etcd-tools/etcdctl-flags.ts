@@ -20,8 +20,8 @@ const ETCDCTL_ONLY_FLAGS = {
 };
 
 /** Returns the leaf commands below `command`: those without subcommands. */
-export function leavesOf(command: Command): Command[] {
-  return command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
+export function leafCommands(command: Command): Command[] {
+  return command.commands.length === 0 ? [command] : command.commands.flatMap(leafCommands);
 }
 
 /** Gives a command the flags that all commands of etcdctl have. */

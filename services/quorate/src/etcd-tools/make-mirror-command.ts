@@ -7,7 +7,7 @@ import {
   type Operation,
   type QuorateClient,
 } from "@quorate/client";
-import { eventOf } from "@quorate/client/internal";
+import { toWatchEvent } from "@quorate/client/internal";
 import { Command, Option } from "commander";
 import { keyPages } from "../admin/export/key-pages";
 import { withClient, withEndpoints } from "../connection/connection";
@@ -169,7 +169,7 @@ class Mirror {
   /** Copies the events of a watch response. It has only complete revisions, and each becomes one transaction. */
   async #copyChanges(response: WatchResponse): Promise<void> {
     if (response.canceled) throw new CommandError("etcdserver: mvcc: required revision has been compacted");
-    const events = response.events.map(eventOf);
+    const events = response.events.map(toWatchEvent);
     let operations: Operation[] = [];
     for (const [index, { type, revision, keyValue }] of events.entries()) {
       const key = this.#destinationKey(keyValue.key);

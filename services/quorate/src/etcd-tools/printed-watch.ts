@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { messageOf } from "@quorate/base";
 import type { WatchEvent } from "@quorate/client";
-import { eventOf, responseHeader, type RequestLogin } from "@quorate/client/internal";
+import { toWatchEvent, responseHeader, type RequestLogin } from "@quorate/client/internal";
 import { etcdserverpb, saturatingNumber, signedId } from "@quorate/protocol";
 import { eventFieldLines, eventJson, renderEvent, type WatchFlags } from "../client/watch-command";
 import type { EndpointTransport } from "../endpoints/endpoint-transport";
@@ -75,7 +75,7 @@ export class PrintedWatch implements Disposable {
         process.stderr.write("watch was canceled (etcdserver: mvcc: required revision has been compacted)\n");
       else if (events.length === 0) process.stdout.write(`progress notify: ${revision}\n`);
       await new Promise((written) => process.stdout.write(this.render(response), written));
-      for (const event of events) await runEventCommand(eventOf(event), revision, watcher.command);
+      for (const event of events) await runEventCommand(toWatchEvent(event), revision, watcher.command);
       if (canceled && this.#watchers.delete(watcherNumber)) watcher.canceled();
     }
   }
@@ -98,7 +98,7 @@ export function responseRenderer(flags: WatchFlags): ResponseRenderer {
   const escapeResult = resultEscaper(flags, format);
   return (response) => {
     const header = responseHeader(response);
-    const events = response.events.map(eventOf);
+    const events = response.events.map(toWatchEvent);
     if (format === "fields")
       return Buffer.concat([fieldLines(headerFields(header)), ...events.map(eventFieldLines)]);
     if (format !== "json") return Buffer.concat(events.map((event) => renderEvent(escapeResult(event), format)));

@@ -4,8 +4,8 @@ import { type Failure, type Credentials } from "@quorate/client";
 import { GrpcCode, GrpcConnection, type GrpcAddress, type GrpcStatus } from "@quorate/grpc";
 import { decodeMessage, etcdserverpb, grpcPathOf } from "@quorate/protocol";
 import type { ConnectionFlags } from "../connection/cluster-address";
-import { timeoutOf } from "../connection/cluster-resolver";
-import { credentialsOf } from "../connection/credentials";
+import { parseRequestTimeoutMs } from "../connection/cluster-resolver";
+import { resolveCredentials } from "../connection/credentials";
 import {
   endpointSettings,
   withEtcdctlVariables,
@@ -35,12 +35,12 @@ export class EndpointError extends Error {
  *
  * @throws {CommandError} A flag or a variable has an invalid value.
  */
-export async function accessOf(
+export async function resolveEndpointAccess(
   givenFlags: ConnectionFlags & { readonly endpoints: string },
 ): Promise<EndpointAccess> {
   const flags = { ...withEtcdctlVariables(givenFlags, process.env), ...givenFlags };
   const settings = endpointSettings(flags);
-  return { ...settings, timeoutMs: timeoutOf(flags), credentials: await credentialsOf(flags, process.env) };
+  return { ...settings, timeoutMs: parseRequestTimeoutMs(flags), credentials: await resolveCredentials(flags, process.env) };
 }
 
 /** A connection for calls that concern one specific member. Unlike the client library, it never retries a call or fails over to another member. */

@@ -8,7 +8,7 @@ import { textLine } from "../output/output-format";
 import { CommandError } from "../terminal/command-error";
 import { interruptible } from "../terminal/interruption";
 import type { EtcdctlFlags } from "./etcdctl-flags";
-import { accessOf, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
+import { resolveEndpointAccess, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
 
 /** etcdctl's exit code for a snapshot that was not saved. */
 const EXIT_NOT_SAVED = 5;
@@ -18,7 +18,7 @@ export function snapshotSaveCommand(): Command {
     .description("save the data of one member in a file")
     .argument("<file>")
     .action(async (path: string, flags: EtcdctlFlags) => {
-      const access = await accessOf(flags);
+      const access = await resolveEndpointAccess(flags);
       const [address, ...others] = access.addresses;
       if (others.length > 0)
         throw new CommandError(

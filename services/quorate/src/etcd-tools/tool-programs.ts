@@ -10,7 +10,7 @@ import { checkTextArguments } from "../terminal/word-bytes";
 import { explainUsageErrors } from "../usage-errors";
 import { checkPerfCommand } from "./check-perf-command";
 import { defragCommand, endpointCommand } from "./endpoint-commands";
-import { addEtcdctlFlags, findEndpoints, leavesOf } from "./etcdctl-flags";
+import { addEtcdctlFlags, findEndpoints, leafCommands } from "./etcdctl-flags";
 import {
   etcdctlMemberRenderer,
   renderEtcdctlAddition,
@@ -61,12 +61,12 @@ export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
       command.hook("preAction", (_group, leaf) => findEndpoints(leaf));
     snapshot.addCommand(withEndpointLookup(snapshotSaveCommand()));
     for (const command of clusterCommands(argv)) program.addCommand(withEndpointLookup(command));
-    leavesOf(program).forEach(addEtcdctlFlags);
+    leafCommands(program).forEach(addEtcdctlFlags);
   } else {
     program.addCommand(hashKvCommand());
     for (const unsupported of ["defrag", "migrate", "backup", "check"] as const)
       program.addCommand(needlessCommand(unsupported));
-    for (const command of leavesOf(program))
+    for (const command of leafCommands(program))
       command.option("-w, --write-out <format>", "simple, json, fields or table (simple)");
   }
   addCompletion(program);

@@ -1,7 +1,7 @@
 import { goBoolean } from "@quorate/member";
 import type { Command, Option } from "commander";
 import { normalizeEtcdctlArgs } from "../endpoints/etcdctl-words";
-import { leavesOf } from "./etcdctl-flags";
+import { leafCommands } from "./etcdctl-flags";
 
 /** Moves the command names to the front, because etcd's tools accept any flag in any position, and expands abbreviated names: `--data-dir D snap restore F` becomes `snapshot restore --data-dir D F`. */
 export function normalizeToolArgs(argv: readonly string[], program: Command): string[] {
@@ -48,6 +48,6 @@ function commandNamed(nameOrPrefix: string, { commands }: Command): Command | un
 }
 
 function flagsOf(command: Command, isWanted: (option: Option) => boolean): Set<string> {
-  const options = leavesOf(command).flatMap((leaf) => leaf.options.filter(isWanted));
+  const options = leafCommands(command).flatMap((leaf) => leaf.options.filter(isWanted));
   return new Set(options.flatMap(({ long, short }) => [long ?? [], short ?? []].flat()));
 }

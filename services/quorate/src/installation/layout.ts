@@ -17,7 +17,7 @@ export const MEMBER_UNITS = ["quorate-member", "quorate"] as const;
 /** The file with the settings that `quorate restore` needs in addition to those of the units. */
 export const RESTORE_SETTINGS = "restore.env";
 
-export function dropInOf(unit: string): string {
+export function dropInPath(unit: string): string {
   return `/etc/systemd/system/${unit}.service.d/10-quorate-init.conf`;
 }
 

@@ -1,4 +1,4 @@
-import { inParts, jsonLine, jsonLineParts, table } from "./output-format";
+import { renderInChunks, jsonLine, jsonLineParts, table } from "./output-format";
 
 const linesOf = (bytes: Uint8Array): string[] => Buffer.from(bytes).toString().split("\n");
 
@@ -34,7 +34,7 @@ describe("output in parts", () => {
 
   it("renders only the items of the next part", () => {
     const render = jest.fn((size: number) => new Uint8Array(size));
-    const parts = inParts([40_000, 40_000, 7], render);
+    const parts = renderInChunks([40_000, 40_000, 7], render);
     expect([parts.next().value?.length, render.mock.calls.length]).toEqual([80_000, 2]);
     expect([...parts].map(({ length }) => length)).toEqual([7]);
   });

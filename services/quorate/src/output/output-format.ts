@@ -48,14 +48,14 @@ export function* jsonLineParts<T>(
   jsonOf: (item: T) => Json,
 ): Generator<Uint8Array, void> {
   yield jsonLine({ ...fields, [name]: [] }).subarray(0, -"]}\n".length);
-  yield* inParts(items, (item, index) => Buffer.from((index > 0 ? "," : "") + printable(jsonText(jsonOf(item)))));
+  yield* renderInChunks(items, (item, index) => Buffer.from((index > 0 ? "," : "") + printable(jsonText(jsonOf(item)))));
   yield textLine("]}");
 }
 
 const CHUNK_BYTES = 64 * 1024;
 
 /** Renders the items one by one, and joins them into chunks that are large enough to be worth a system call. */
-export function* inParts<T>(
+export function* renderInChunks<T>(
   items: readonly T[],
   render: (item: T, index: number) => Uint8Array,
 ): Generator<Uint8Array, void> {

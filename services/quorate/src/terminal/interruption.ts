@@ -12,7 +12,7 @@ export async function interruptible(action: (signal: AbortSignal) => Promise<num
   const abort = new AbortController();
   let exitCode = 0;
   const interrupt = (name: NodeJS.Signals): void => {
-    exitCode = exitCodeOf(name);
+    exitCode = signalExitCode(name);
     abort.abort();
   };
   for (const name of SIGNALS) process.on(name, interrupt);
@@ -28,6 +28,6 @@ export async function interruptible(action: (signal: AbortSignal) => Promise<num
 }
 
 /** Returns the exit code by which a shell reports that a signal ended a process. */
-export function exitCodeOf(signal: NodeJS.Signals): number {
+export function signalExitCode(signal: NodeJS.Signals): number {
   return 128 + constants.signals[signal];
 }

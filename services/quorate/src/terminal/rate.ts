@@ -7,7 +7,7 @@ const UNITS: Readonly<Record<string, number>> = { "": 1, k: 2 ** 10, m: 2 ** 20,
  *
  * @throws {CommandError} The value is invalid.
  */
-export function rateOf(text: string): number {
+export function parseRate(text: string): number {
   const [, number, unit = ""] = /^(\d+(?:\.\d+)?) ?([kmg]?)(?:i?b)?(?:\/s)?$/i.exec(text) ?? [];
   if (number === undefined)
     throw usageError(`--rate "${text}" is no number of bytes, such as 500KiB or 100MiB.`);

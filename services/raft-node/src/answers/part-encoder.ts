@@ -35,7 +35,7 @@ interface OpenResponse {
   readonly revision: Revision;
   /** The bytes of the key-values that were read before the response was opened. They stay in memory until it is closed. */
   readonly bufferedBytes: number;
-  readonly begunAt: number;
+  readonly openedAt: number;
   /** Until this time the physical compaction must keep `revision` for this response. */
   pinnedUntil: number;
   totalBytes: number;
@@ -151,7 +151,7 @@ export class PartEncoder {
       parts,
       revision,
       bufferedBytes,
-      begunAt: clock.now(),
+      openedAt: clock.now(),
       pinnedUntil: clock.now() + FIRST_REQUEST_TIMEOUT_MS,
       totalBytes: 0,
       encoded: 0,
@@ -168,8 +168,8 @@ export class PartEncoder {
     if (response === undefined) return;
     if (wanted === undefined) return this.#close(response);
     const { idle, all } = RESPONSE_PIN_MS;
-    const progressedAt = wanted > response.wanted ? this.dependencies.clock.now() : response.begunAt;
-    response.pinnedUntil = Math.min(response.begunAt + all, Math.max(response.pinnedUntil, progressedAt + idle));
+    const progressedAt = wanted > response.wanted ? this.dependencies.clock.now() : response.openedAt;
+    response.pinnedUntil = Math.min(response.openedAt + all, Math.max(response.pinnedUntil, progressedAt + idle));
     response.wanted = wanted;
     response.wantsSize ||= wantsSize === true;
     if (wanted > 0 || response.wantsSize) this.#started.add(response);

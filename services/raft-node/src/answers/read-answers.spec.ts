@@ -1,4 +1,4 @@
-import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE } from "@quorate/mvcc";
 import { etcdserverpb, withOfferRequest } from "@quorate/protocol";
 import type { LogIndex, Term } from "@quorate/raft";
@@ -87,8 +87,8 @@ function build(slice = { sliceBytesMax: 1e6, largeSliceBytesMax: 4e6, sliceRowsM
       return responded.get(id)?.map((result) => {
         if (!result.ok) return result.failure.code;
         const { kvs } = etcdserverpb.RangeResponse.decode(result.bytes);
-        const keys = (kvs ?? []).map(({ key }) => textOf(key!)).join();
-        return result.next === undefined ? keys : `${keys} and more from ${textOf(result.next)}`;
+        const keys = (kvs ?? []).map(({ key }) => decodeUtf8(key!)).join();
+        return result.next === undefined ? keys : `${keys} and more from ${decodeUtf8(result.next)}`;
       });
     },
   };

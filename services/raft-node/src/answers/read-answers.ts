@@ -1,6 +1,6 @@
 import { Deque, EMPTY_BYTES, type ActorRef, type Clock } from "@quorate/base";
 import { isSingleKey, type RangeBudget } from "@quorate/mvcc";
-import { DecodeError, offerRequestOf } from "@quorate/protocol";
+import { DecodeError, decodeOfferRequest } from "@quorate/protocol";
 import { JobOffers, type ReadCommand, type ReadOutcome, type StateMachine } from "@quorate/state-machine";
 import {
   decodeRead,
@@ -202,7 +202,7 @@ export class ReadExecutor {
   #readOfferedJobs(command: ReadCommand, bytes: Uint8Array, budget: RangeBudget): ReadOutcome | undefined {
     if (command.kind !== "slice") return undefined;
     const { state, clock } = this.dependencies;
-    const offerRequest = offerRequestOf(bytes);
+    const offerRequest = decodeOfferRequest(bytes);
     return (
       offerRequest && this.#offers.offerJobs(command, offerRequest, { store: state.stateMachine, budget, now: clock.now() })
     );

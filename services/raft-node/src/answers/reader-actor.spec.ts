@@ -1,4 +1,4 @@
-import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE } from "@quorate/mvcc";
 import { etcdserverpb, withOfferRequest } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
@@ -63,7 +63,7 @@ function build() {
       const result = response?.kind === "results" ? response.results[0] : undefined;
       if (result?.ok !== true) return undefined;
       const { kvs, header } = etcdserverpb.RangeResponse.decode(result.bytes);
-      return `${(kvs ?? []).map(({ key }) => textOf(key!)).join("")} at ${String(header!.revision)}`;
+      return `${(kvs ?? []).map(({ key }) => decodeUtf8(key!)).join("")} at ${String(header!.revision)}`;
     },
   };
 }

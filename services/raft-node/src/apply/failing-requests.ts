@@ -1,5 +1,5 @@
 import type { CommittedEntry } from "@quorate/state-machine";
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import type { AppliedState } from "../disk/applied-state";
 import { withVoided } from "./committed-entries";
 import { isRequestFault } from "../disk/damage";
@@ -65,7 +65,7 @@ export function describeRequests(
     const command = commands[position]!;
     const sizes = { keys: 0, values: 0, first: undefined as Uint8Array | undefined };
     measure(command.request, sizes);
-    const keyPrefix = sizes.first === undefined ? "" : textOf(sizes.first.subarray(0, KEY_PREFIX_BYTES));
+    const keyPrefix = sizes.first === undefined ? "" : decodeUtf8(sizes.first.subarray(0, KEY_PREFIX_BYTES));
     return { position, kind: command.kind, keyBytes: sizes.keys, valueBytes: sizes.values, keyPrefix };
   });
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { STATE_COLUMNS, StateMachine, type Command, type StateColumn } from "@quorate/state-machine";
 import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
 import {
-  compareOf,
+  compareRequest,
   txnRequest,
   deleteRequest,
   lease,
@@ -107,7 +107,7 @@ describe.each([
 });
 
 describe("a transaction that compares thousands of keys", () => {
-  const compare = [compareOf("k", { kind: "version", operand: 1 }, "equal", "l")];
+  const compare = [compareRequest("k", { kind: "version", operand: 1 }, "equal", "l")];
   const txn: Command = { kind: "txn", request: txnRequest({ compare, success: [DELETE] }) };
 
   it("reads no row that is cached", async () => {

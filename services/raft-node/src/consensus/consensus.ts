@@ -140,7 +140,7 @@ export class Consensus implements ActorRef<RaftMessage> {
       {
         self,
         members,
-        startedIn: start.hardState.term,
+        startTerm: start.hardState.term,
         lineage: { ancestors: [], ...options.lineage, clusterId: start.identity.clusterId },
       },
       dependencies,

@@ -18,7 +18,7 @@ function build(startedIn: number) {
     if (payload.length > 0) heard.push(decodeLeaderNotice(payload));
   });
   const notices = new LeaderNotices(
-    { self: SELF, members: [SELF], startedIn: startedIn as Term, lineage: { clusterId: 1n, ancestors: [] } },
+    { self: SELF, members: [SELF], startTerm: startedIn as Term, lineage: { clusterId: 1n, ancestors: [] } },
     { transport: network.connect("member"), subjects, leaderLostAfterMs: () => 3000 },
   );
   const run = (): LeaderNotice[] => {

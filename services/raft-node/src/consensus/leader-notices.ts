@@ -16,7 +16,7 @@ export interface LeaderNoticesOptions {
   /** The initial members, as the options give them. Empty if this member joins a running cluster. */
   readonly members: readonly NodeMember[];
   /** The term that this member knew when it was started. */
-  readonly startedIn: Term;
+  readonly startTerm: Term;
   readonly lineage: Lineage;
 }
 
@@ -45,7 +45,7 @@ export class LeaderNotices {
     private readonly options: LeaderNoticesOptions,
     private readonly dependencies: LeaderNoticesDependencies,
   ) {
-    this.#leadership = { term: options.startedIn, leader: undefined };
+    this.#leadership = { term: options.startTerm, leader: undefined };
     for (const member of options.members) this.#members.set(member.id, member);
     this.#members.set(options.self.id, options.self);
   }

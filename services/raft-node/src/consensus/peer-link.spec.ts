@@ -209,13 +209,13 @@ describe("PeerLink", () => {
       time.advance(10);
       const publishes = b.heard.map((message) => (message.kind === "peer" ? message.messages : []));
       expect(publishes.flat()).toEqual(sent);
-      const bytesOf = (messages: readonly Message[]): number =>
+      const totalSize = (messages: readonly Message[]): number =>
         messages.reduce(
           (sum, message) => sum + (message.kind === "append" ? message.entries[0]!.data.length : 0),
           0,
         );
       const tooLarge = publishes.filter(
-        (messages) => messages.length > 1 && bytesOf(messages) > PUBLISH_BYTES_MAX,
+        (messages) => messages.length > 1 && totalSize(messages) > PUBLISH_BYTES_MAX,
       );
       expect(tooLarge).toEqual([]);
     }

@@ -1,5 +1,5 @@
 import { memoryBudget } from "@quorate/memory";
-import { stateMemoryOf } from "./open-applied-state";
+import { computeStateMemory } from "./open-applied-state";
 
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
@@ -13,7 +13,7 @@ describe("the block cache for large values", () => {
   ] as const)(
     "has a bound of $mib MiB if the $source sets the memory limit, and the quota is $quotaGib GiB",
     ({ source, quotaGib, mib }) => {
-      const { store } = stateMemoryOf(memoryBudget(undefined, { bytes: 12 * GIB, source }), quotaGib * GIB);
+      const { store } = computeStateMemory(memoryBudget(undefined, { bytes: 12 * GIB, source }), quotaGib * GIB);
       expect(store.columnCacheBytesMax).toEqual({ event: mib * MIB });
     },
   );

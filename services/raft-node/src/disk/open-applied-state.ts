@@ -25,7 +25,7 @@ export interface StateMemory {
  * Returns the sizes for a store that may grow to `quotaBytes`. The memtables also set the size of the table files, which
  * RocksDB all keeps open: a full store of up to 48 GiB has about 3000 of them, and more with a small budget.
  */
-export function stateMemoryOf(budget: MemoryBudget, quotaBytes: number): StateMemory {
+export function computeStateMemory(budget: MemoryBudget, quotaBytes: number): StateMemory {
   // RocksDB keeps the blocks of deleted tables until its cache is full. So its cache of large values fills however small the store is.
   // Unless the user has chosen a limit, it gets what the indexes of a full store need.
   const eventCacheBytes =

@@ -2,11 +2,11 @@
 import {
   afterPrefix,
   binaryString,
-  bytesOfBinaryString,
-  copyOf,
+  binaryStringToBytes,
+  copyBytes,
   maxOf,
   minOf,
-  textOf,
+  decodeUtf8,
   utf8,
 } from "@quorate/base";
 import { keyText, QUEUES_MAX, type CountedQueue } from "@quorate/inspection";
@@ -47,7 +47,7 @@ export class QueueCensus {
     const last = Math.min(NAME_BYTES_MAX, key.length - SEGMENT_BYTES - ID_DIGITS);
     for (let offset = 1; offset <= last; offset += 1) {
       if (key[offset] !== SLASH || key[offset + SEGMENT_BYTES - 1] !== SLASH || !isJobAt(key, offset)) continue;
-      this.#lastJobPrefix = copyOf(key.subarray(0, offset + SEGMENT_BYTES));
+      this.#lastJobPrefix = copyBytes(key.subarray(0, offset + SEGMENT_BYTES));
       const name = binaryString(key.subarray(0, offset));
       if (this.#names.size < QUEUES_MAX) this.#names.add(name);
       if (matchesAt(key, offset, DEAD_SEGMENT) && this.#namesWithDead.size < NAMES_WITH_DEAD_MAX)
@@ -106,7 +106,7 @@ function readPart(
   part: string,
   limit = 0,
 ): RangeResponse {
-  const key = bytesOfBinaryString(`${name}/${part}/`);
+  const key = binaryStringToBytes(`${name}/${part}/`);
   return readKeys(store, key, afterPrefix(key), limit);
 }
 
@@ -144,14 +144,14 @@ function countQueue(name: string, store: Pick<StateMachine, "inspect">): Counted
   const abandoned = waiting > 0 && ready.length + running === 0 ? read("jobs", HEAD_JOBS).kvs : [];
   const takenAt = abandoned.length === 0 ? undefined : maxOf(abandoned.map(({ modRevision }) => modRevision));
   const timeOffset = `${name}/delayed/`.length;
-  const [due] = delayed.kvs.map(({ key }) => Number(textOf(key.subarray(timeOffset, timeOffset + ID_DIGITS))));
+  const [due] = delayed.kvs.map(({ key }) => Number(decodeUtf8(key.subarray(timeOffset, timeOffset + ID_DIGITS))));
   return {
-    name: keyText(bytesOfBinaryString(name)),
+    name: keyText(binaryStringToBytes(name)),
     waiting,
     delayed: delayed.count,
     running,
     dead: read("dead").count,
-    isPaused: readKeys(store, bytesOfBinaryString(name + PAUSE_SUFFIX), undefined).count > 0 || undefined,
+    isPaused: readKeys(store, binaryStringToBytes(name + PAUSE_SUFFIX), undefined).count > 0 || undefined,
     readyRevision: ready.length === 0 ? takenAt : minOf(ready.map(({ modRevision }) => modRevision)),
     dueTime: Number.isNaN(due) ? undefined : due,
   };

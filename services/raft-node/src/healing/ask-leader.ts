@@ -80,14 +80,14 @@ export async function queryRunHistory(
       sendHealMessage(member, { kind: "survey", history: clusterIdentity, about: [] }, RESPONSE_TIMEOUT_MS, access),
     ),
   );
-  return pastOf(
+  return runHistoryFromReports(
     self,
     responses.filter((response) => response?.kind === "report"),
   );
 }
 
 /** Returns what the members' reports say about whether this raft-node has run before. One report of a first start is enough, because a member that lags may not know of it yet. */
-export function pastOf(
+export function runHistoryFromReports(
   self: bigint,
   reports: readonly Pick<SurveyReport, "hasRun" | "founders">[],
 ): QueryResponses["past"] {

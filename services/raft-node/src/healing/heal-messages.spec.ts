@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { decodeHealMessage, encodeHealMessage, type Applicant, type HealMessage } from "./heal-messages";
 
@@ -31,7 +31,7 @@ describe("a message about healing", () => {
       why: "no",
       cause: { kind: "removed-by-person", id },
     });
-    expect(textOf(payload)).toBe('{"kind":"refused","why":"no"}');
+    expect(decodeUtf8(payload)).toBe('{"kind":"refused","why":"no"}');
   });
 
   it("is ignored if it is incomplete, or a question of an initial member", () => {

@@ -1,4 +1,4 @@
-import { parseHexId, textOf, utf8 } from "@quorate/base";
+import { parseHexId, decodeUtf8, utf8 } from "@quorate/base";
 import type { Verdict, RequestedRole } from "@quorate/lifecycle";
 import type { ClusterIdentity, LogEnd } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
@@ -39,18 +39,18 @@ export type HealRequest =
   | { readonly kind: "leave"; readonly id: MemberId; readonly ifSilent?: boolean };
 
 /** Names the cluster of a message's sender. Two clusters of one name can share a member id, and so its subject. */
-export interface OfCluster {
+export interface ClusterScoped {
   /** The identity of the sender's cluster, if it knows that. */
   readonly history?: ClusterIdentity | undefined;
 }
 
 /** A health survey. The receiver pings the members in `about`, and responds with a report. */
-export interface Survey extends OfCluster {
+export interface Survey extends ClusterScoped {
   readonly kind: "survey";
   readonly about: readonly MemberId[];
 }
 
-export interface SurveyReport extends OfCluster {
+export interface SurveyReport extends ClusterScoped {
   readonly kind: "report";
   readonly incarnation: number;
   readonly applied: number;
@@ -68,7 +68,7 @@ export interface SurveyReport extends OfCluster {
   readonly founders?: readonly bigint[] | undefined;
 }
 
-export type HealMessage = HealRequest | Verdict | Survey | SurveyReport | (Introduction & OfCluster);
+export type HealMessage = HealRequest | Verdict | Survey | SurveyReport | (Introduction & ClusterScoped);
 
 const ID_FIELDS = ["id", "clusterId", "formerId"];
 const ID_LIST_FIELDS = ["about", "answering", "founders"];
@@ -85,7 +85,7 @@ export function encodeHealMessage(message: HealMessage): Uint8Array {
  */
 export function decodeHealMessage(payload: Uint8Array): HealMessage | undefined {
   try {
-    const message = JSON.parse(textOf(payload), (field, value: unknown) => {
+    const message = JSON.parse(decodeUtf8(payload), (field, value: unknown) => {
       if (ID_FIELDS.includes(field)) return parseHexId(value as string);
       return ID_LIST_FIELDS.includes(field) ? (value as string[]).map((id) => parseHexId(id)) : value;
     }) as HealMessage;

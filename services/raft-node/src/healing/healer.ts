@@ -16,7 +16,7 @@ import {
   encodeHealMessage,
   type HealMessage,
   type HealRequest,
-  type OfCluster,
+  type ClusterScoped,
   type SurveyReport,
 } from "./heal-messages";
 import {
@@ -255,7 +255,7 @@ export class Healer {
     return this.#requests.length > 0 || this.dependencies.clock.now() - this.#lastRequestAt < SURVEY_AFTER_REQUEST_MS;
   }
 
-  #isOfThisCluster({ history: clusterIdentity }: OfCluster): boolean {
+  #isOfThisCluster({ history: clusterIdentity }: ClusterScoped): boolean {
     return clusterIdentity === undefined || isSameCluster(clusterIdentity, this.options.clusterIdentity);
   }
 

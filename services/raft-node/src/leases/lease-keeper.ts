@@ -231,7 +231,7 @@ export class LeaseKeeper {
       if (!this.#isWithinElectionTimeout(batch.arrivedAt)) this.#refuse(batch, "not-confirmed");
       else if (batch.index! > this.#position.index && !(mayBypass && this.#canBypass(batch)))
         this.#waiting.push(batch);
-      else batch.queries.forEach((query, position) => this.#serveQuery({ batch, at: position }, query));
+      else batch.queries.forEach((query, position) => this.#serveQuery({ batch, position }, query));
     }
     if (this.#waiting.length === 0 || this.#isBypassScheduled) return;
     this.#isBypassScheduled = true;
@@ -449,7 +449,7 @@ export class LeaseKeeper {
     return this.#encoder.as(batch.answerAs);
   }
 
-  #settle({ batch, at: position }: LeaseWaiter, result: Result): void {
+  #settle({ batch, position }: LeaseWaiter, result: Result): void {
     if (this.#batches.has(batch) && batch.settle(position, result)) this.#batches.delete(batch);
   }
 

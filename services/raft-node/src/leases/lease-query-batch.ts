@@ -44,5 +44,5 @@ export class LeaseQueryBatch {
 /** A query that waits for an entry of the log. */
 export interface LeaseWaiter {
   readonly batch: LeaseQueryBatch;
-  readonly at: number;
+  readonly position: number;
 }

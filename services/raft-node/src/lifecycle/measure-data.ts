@@ -5,9 +5,9 @@ import { SCRATCH, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote, roleIn } from "@quorate/quorum";
 import type { LogStart } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
-import { endOf } from "../log/log-end";
+import { lastLogPosition } from "../log/log-end";
 import { openMemberCopy, type CopyContents, type MemberCopy } from "../startup/restore/member-copy";
-import { storedIdentityOf } from "../startup/stored-identity";
+import { readIdentityFromDatabases } from "../startup/stored-identity";
 import { newestWrite } from "../timeline/revision-spans";
 import { readTimeline } from "../timeline/timeline-file";
 import type { TimelineContents } from "../timeline/timeline-store";
@@ -27,7 +27,7 @@ export async function measureOwnData(
     });
     const timeline = readTimeline({ ...copy.identity, dataDir: path }, copy.position.revision);
     const logTimes = readLogTimes(path, copy.identity.directoryId);
-    return measuredOf(copy, fork, timeline, { anchoredAt: (await anchorChangedAt(path)) ?? 0, logTimes });
+    return summarizeOwnData(copy, fork, timeline, { anchoredAt: (await anchorChangedAt(path)) ?? 0, logTimes });
   } catch {
     return "unreadable";
   }
@@ -38,7 +38,7 @@ export async function measureOwnData(
  *
  * @param copy Read with `fork`, or else with {@link LOG_START}.
  */
-export function measuredOf(
+export function summarizeOwnData(
   copy: CopyContents,
   fork: OwnData["fork"],
   timeline: TimelineContents,
@@ -65,13 +65,13 @@ export function measuredOf(
     lacksFork,
     // A state that names another cluster has nothing of its own cluster yet.
     isUnused: membership.isUnused === true || membership.clusterId !== identity.clusterId,
-    ledAt: lastLeadershipTime(timeline, now),
-    wroteAt: writes && wroteAt,
+    lastSawLeaderAt: lastLeadershipTime(timeline, now),
+    lastWriteAt: writes && wroteAt,
   };
 }
 
 /** Returns when the leader wrote the newest revision of a stopped member, as far as that member knows. */
-export function writtenAtIn(path: string, { identity, position }: MemberCopy): number | undefined {
+export function readLastWriteTime(path: string, { identity, position }: MemberCopy): number | undefined {
   const { spans = [] } = readTimeline({ ...identity, dataDir: path }, position.revision);
   return newestWrite(spans, position.revision).latest;
 }
@@ -80,14 +80,14 @@ export function writtenAtIn(path: string, { identity, position }: MemberCopy): n
 export async function readLogEnd(path: string): Promise<QueryResponses["log"]> {
   try {
     await using log = await RocksLogStorage.open({ directory: join(path, LOG_DIRECTORY) });
-    return ownerAndEndOf(log.start);
+    return toLogOwnerAndEnd(log.start);
   } catch {
     return "unreadable";
   }
 }
 
-export function ownerAndEndOf(start: LogStart): Exclude<QueryResponses["log"], "unreadable"> {
-  const { term, index } = endOf(start).at;
+export function toLogOwnerAndEnd(start: LogStart): Exclude<QueryResponses["log"], "unreadable"> {
+  const { term, index } = lastLogPosition(start).at;
   const { memberId, clusterId, clusterName: cluster } = start.identity;
   return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now() };
 }
@@ -95,7 +95,7 @@ export function ownerAndEndOf(start: LogStart): Exclude<QueryResponses["log"], "
 /** Returns the voters that the data of a stopped member list. Corruption is left to the start, which reports it. */
 export async function storedVoters(path: string): Promise<Voter[]> {
   try {
-    const { members, configuration } = await storedIdentityOf(path);
+    const { members, configuration } = await readIdentityFromDatabases(path);
     return members
       .filter(({ id }) => hasVote({ role: roleIn(configuration, id) }))
       .map(({ name, peerUrls }) => ({ name, peerUrls }));

@@ -10,7 +10,7 @@ import type { GivenNodeOptions, NodeOptions } from "../options";
 const SOLE_MEMBER_WAIT_MS = 3500;
 
 /** Returns the options of a raft-node in the terms of the lifecycle. A member adds what concerns its broker. */
-export function nodeFlagsOf(options: GivenNodeOptions): Flags {
+export function toLifecycleFlags(options: GivenNodeOptions): Flags {
   const { name, cluster, peerUrls, givenIds, autoHeal, forceNewCluster, mustJoin, requestedRole } = options;
   const { initialCluster: initialMembers, initialClusterWithout: without = [] } = options;
   const { backupTarget, ignoreBackupsUntil } = options;
@@ -37,8 +37,8 @@ export function nodeFlagsOf(options: GivenNodeOptions): Flags {
     backupTarget: restoresFromTarget(options) ? undefined : backupTarget,
     ignoreBackupsUntil: ignoreBackupsUntil === undefined ? undefined : Date.parse(ignoreBackupsUntil),
     joinWaitMs: options.brokerWaitMs,
-    clusterIdOf: (directories) => givenIds?.clusterId ?? foundedClusterId(ids, directories),
-    brokersOf: (clusterName) => clusterName,
+    deriveClusterId: (directories) => givenIds?.clusterId ?? foundedClusterId(ids, directories),
+    brokerClusterName: (clusterName) => clusterName,
   };
 }
 

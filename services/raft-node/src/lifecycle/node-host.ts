@@ -21,7 +21,7 @@ import {
   type Wait,
 } from "@quorate/lifecycle";
 import {
-  anchorOf,
+  readAnchor,
   hasBegun,
   isPlacingData,
   installStagedData,
@@ -51,7 +51,7 @@ import { recoverInPlace } from "./recover-in-place";
 import { BootstrapPeers } from "./founders";
 import { measureOwnData, storedVoters, readLogEnd } from "./measure-data";
 import { queryMemberReports } from "./member-reports";
-import { nodeFlagsOf, restoresFromTarget } from "./node-flags";
+import { toLifecycleFlags, restoresFromTarget } from "./node-flags";
 import { runLifecycle, StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 import { existsSoon } from "./survey-file";
 import { TargetLookout, useTargetVariables } from "./target-lookout";
@@ -114,7 +114,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   flags(): Flags {
-    return nodeFlagsOf(this.options);
+    return toLifecycleFlags(this.options);
   }
 
   /** The value of `--data-dir`. */
@@ -128,7 +128,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   readDirectory(): DiskState {
     const { dataDir } = this.options;
-    return { ...readNodeDirectory(dataDir), anchor: anchorOf(dataDir) };
+    return { ...readNodeDirectory(dataDir), anchor: readAnchor(dataDir) };
   }
 
   generateRandomValues(): RandomIds {
@@ -148,7 +148,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       case "admission":
       case "dryRun": {
         const { about, leader, request } = question;
-        const applicant = applicantOf(this.options, request);
+        const applicant = toApplicant(this.options, request);
         // A broker that forbids the new id says so now, before the leader has admitted it.
         const access = await this.#connectionFor(request.id);
         const verdict = await queryKnownLeader(
@@ -331,7 +331,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 }
 
 /** Returns this process as an applicant to the leader. */
-export function applicantOf(
+export function toApplicant(
   options: Pick<GivenNodeOptions, "name" | "peerUrls" | "clientUrls" | "natsUrl" | "memberFiles">,
   { id, formerId, requestedRole, clusterId, committed }: AdmissionRequest,
 ): Applicant {

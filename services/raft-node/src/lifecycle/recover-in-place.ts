@@ -23,7 +23,7 @@ import { generateTokenKey } from "@quorate/tokens";
 import { isCorruption } from "../disk/damage";
 import { reanchor } from "../startup/force-new-cluster/force-new-cluster";
 import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-cluster";
-import { ownerAndEndOf } from "./measure-data";
+import { toLogOwnerAndEnd } from "./measure-data";
 
 /** The outcome of an in-place recovery. If `obstacle` is set, it says why the recovery intent was dropped. */
 export type InPlaceOutcome = { readonly intent: RecoveryIntent; readonly obstacle: Obstacle | undefined };
@@ -57,7 +57,7 @@ export async function recoverInPlace(
     readIntent: () => readInPlaceIntent(nodeDir),
     removeIntent: () => removeInPlaceIntent(nodeDir),
     corruption: () => readNodeDirectory(nodeDir).corruption,
-    logEnd: ownerAndEndOf,
+    logEnd: toLogOwnerAndEnd,
     reanchor: (...args) => reanchor(nodeDir, ...args),
   });
 }

@@ -15,7 +15,7 @@ import {
   remedyFor,
   remedyText,
   review,
-  surroundingsOf,
+  buildPeerGossip,
   watchedUrls,
   type QueryResponses,
   type CopyStatus,
@@ -144,7 +144,7 @@ export class RivalClusterMonitor implements Disposable {
   }
 
   get surroundings(): Surroundings & { readonly lineage: Lineage } {
-    return { ...surroundingsOf(this.#writesAndRecord, this.#lastReview), lineage: this.#lineage };
+    return { ...buildPeerGossip(this.#writesAndRecord, this.#lastReview), lineage: this.#lineage };
   }
 
   /** Whether Raft must stand still. */

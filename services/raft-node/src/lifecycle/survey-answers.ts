@@ -8,7 +8,7 @@ import {
   type MemberRecord,
   type SurveyResponse,
 } from "@quorate/lifecycle";
-import { isStandby, objectsOf, roleIn } from "@quorate/quorum";
+import { isStandby, pickWitnessKeys, roleIn } from "@quorate/quorum";
 import type { NodeStatus } from "@quorate/wire";
 import type { CopyContents } from "../startup/restore/member-copy";
 
@@ -80,6 +80,6 @@ export function surveyFromCopy(
       withName({ ...member, role: roleIn(configuration, member.id), isStandby: isStandby(member) }),
     ),
     ...(configuration.outgoing.length > 0 && { joint: configuration }),
-    witnessObjects: Object.values(objectsOf(configuration)),
+    witnessObjects: Object.values(pickWitnessKeys(configuration)),
   };
 }

@@ -1,7 +1,7 @@
 import { BackupRepository, openBlobStore } from "@quorate/backup";
 import { asError, messageOf, type Clock } from "@quorate/base";
 import type { QueryResponses } from "@quorate/lifecycle";
-import { lastBackupOf } from "../startup/restore/last-backup";
+import { findLastBackup } from "../startup/restore/last-backup";
 
 /** How long a caller waits for a listing, which goes on in the background after that. A store that hangs must not keep the member from noticing a cluster to join. */
 const LISTING_WAIT_MS = 2000;
@@ -40,7 +40,7 @@ export class TargetLookout implements Disposable {
   async #refresh(): Promise<void> {
     this.#variables ??= useTargetVariables(process.env);
     this.last = await this.list(this.location).then(
-      (ids) => ({ kind: "listed", last: lastBackupOf(ids), listedAt: Date.now() }),
+      (ids) => ({ kind: "listed", last: findLastBackup(ids), listedAt: Date.now() }),
       (error: unknown) => ({ kind: "unreadable", problem: messageOf(error).replace(/\.$/, "") }),
     );
     this.#nextAt = this.clock.now() + LISTING_INTERVAL_MS;

@@ -1,5 +1,5 @@
 import { invariant, type Clock, type Timer } from "@quorate/base";
-import { isAtLeast, type EntryId, type MemberId, type Term } from "@quorate/raft";
+import { isAtLeastAsUpToDate, type EntryId, type MemberId, type Term } from "@quorate/raft";
 import type { Anchor, LogPosition, LogStorage, LogWrite } from "@quorate/storage";
 import type { AnchorBeginning } from "../messages/log-writer-messages";
 
@@ -99,7 +99,7 @@ export class AnchorKeeper {
   }
 
   #position(last: LogPosition): NonNullable<AnchorBeginning["promised"]> {
-    if (this.#repairTarget !== undefined && isAtLeast(last.at, this.#repairTarget.at)) this.#repairTarget = undefined;
+    if (this.#repairTarget !== undefined && isAtLeastAsUpToDate(last.at, this.#repairTarget.at)) this.#repairTarget = undefined;
     return this.#repairTarget ?? last;
   }
 }

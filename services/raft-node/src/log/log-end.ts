@@ -21,13 +21,13 @@ export function anchorFindings(anchor: Anchor, log: Pick<LogStorage, "start" | "
   const { index } = record.last;
   if (index === compacted.index)
     return { record, corruptSlots, inLog: { at: compacted, chain: compactedChain } };
-  const entry = index <= endOf(log.start).at.index ? log.read(index, index, 1)[0] : undefined;
+  const entry = index <= lastLogPosition(log.start).at.index ? log.read(index, index, 1)[0] : undefined;
   const inLog = entry && { at: { term: entry.term, index: entry.index }, chain: entry.chain };
   return { record, corruptSlots, inLog };
 }
 
 /** Returns the last entry of the log. */
-export function endOf(start: LogStart): LogPosition {
+export function lastLogPosition(start: LogStart): LogPosition {
   const last = start.tail.at(-1);
   if (last === undefined) return { at: start.compacted, chain: start.compactedChain };
   return { at: { term: last.term, index: last.index }, chain: last.chain };

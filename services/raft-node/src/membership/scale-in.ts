@@ -2,7 +2,7 @@ import { messageOf, pause, type Clock } from "@quorate/base";
 import type { Verdict } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/telemetry";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
-import { podOf } from "./stateful-set";
+import { parsePodName } from "./stateful-set";
 
 type Member = Pick<NodeMember, "id" | "name">;
 
@@ -82,7 +82,7 @@ export class ScaleIn implements AsyncDisposable {
     if (leader !== memberId) return [];
     // Members with other names than the StatefulSet's pods were added by hand, and stay.
     const pods = members.filter(
-      ({ name }) => podOf(name).set === podOf(this.name).set && podOf(name).ordinal >= 0,
+      ({ name }) => parsePodName(name).set === parsePodName(this.name).set && parsePodName(name).ordinal >= 0,
     );
     if (this.dependencies.clock.now() - this.#lastQuery.at >= REPLICAS_POLL_MS) await this.#refreshReplicas();
     if (!this.#lastQuery.hasFailed) return pods.filter(({ name }) => isSurplus(name, this.#replicas));
@@ -91,7 +91,7 @@ export class ScaleIn implements AsyncDisposable {
     // The directory may be the wrong one, or not mounted.
     if (!hasFile(this.name)) return [];
     // The pods that `kubectl scale` has added have no files.
-    return pods.filter(({ name }) => !hasFile(name) && podOf(name).ordinal >= this.#replicas);
+    return pods.filter(({ name }) => !hasFile(name) && parsePodName(name).ordinal >= this.#replicas);
   }
 
   async #refreshReplicas(): Promise<void> {
@@ -113,5 +113,5 @@ export class ScaleIn implements AsyncDisposable {
 
 /** Whether a pod's ordinal is beyond the replica count. A StatefulSet that is scaled to 0 only pauses, and keeps all its members. */
 function isSurplus(pod: string, replicas: number): boolean {
-  return replicas > 0 && podOf(pod).ordinal >= replicas;
+  return replicas > 0 && parsePodName(pod).ordinal >= replicas;
 }

@@ -19,7 +19,7 @@ export class ScaleUnknownError extends Error {
 }
 
 /** Splits the name of a pod into that of its StatefulSet and its ordinal. The ordinal of any other name is NaN. */
-export function podOf(name: string): { readonly set: string; readonly ordinal: number } {
+export function parsePodName(name: string): { readonly set: string; readonly ordinal: number } {
   const [, set = name, ordinal] = /^(.*)-(\d+)$/.exec(name) ?? [];
   return { set, ordinal: Number(ordinal) };
 }

@@ -1,4 +1,4 @@
-import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
+import { seededPrng, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
 import { Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
@@ -14,7 +14,7 @@ function listening() {
   const [own, other] = [network.connect("own"), network.connect("other")];
   const heard: string[] = [];
   const subscriptions = PROTOCOLS.map((protocol) =>
-    serveBootstrapSubject({ transport: own, subjects }, 1n, [protocol, textOf], (question, respond) => {
+    serveBootstrapSubject({ transport: own, subjects }, 1n, [protocol, decodeUtf8], (question, respond) => {
       heard.push(question);
       respond(utf8(protocol));
     }),
@@ -22,7 +22,7 @@ function listening() {
   const ask = (text: string): string => {
     let outcome = "";
     other.request(subjects.bootstrap(1n), utf8(text), { timeoutMs: 100 }, (result) => {
-      outcome = result.kind === "answer" ? textOf(result.payload) : result.kind;
+      outcome = result.kind === "answer" ? decodeUtf8(result.payload) : result.kind;
     });
     clock.advance(200);
     return outcome;

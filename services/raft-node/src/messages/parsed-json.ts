@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import type * as z from "zod";
 
 /**
@@ -8,7 +8,7 @@ import type * as z from "zod";
  */
 export function parsedJson<T>(payload: Uint8Array, schema: z.ZodType<T>): T | undefined {
   try {
-    return schema.parse(JSON.parse(textOf(payload)));
+    return schema.parse(JSON.parse(decodeUtf8(payload)));
   } catch {
     return undefined;
   }

@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { memberWaitsOf } from "@quorate/wire";
+import { readMemberWaits } from "@quorate/wire";
 import { RequestWaits, waitHistograms } from "./request-waits";
 
 describe("RequestWaits", () => {
@@ -15,7 +15,7 @@ describe("RequestWaits", () => {
       clock.advance(30);
       waits[step](undefined);
     }
-    expect(memberWaitsOf(waits.headers)).toEqual(expected);
+    expect(readMemberWaits(waits.headers)).toEqual(expected);
   });
 
   it("counts a fast answer, and gives it no header", () => {

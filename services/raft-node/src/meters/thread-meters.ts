@@ -19,7 +19,7 @@ export type AppliedCount = (typeof COUNTS)[number];
 
 export type CountedKeys = Pick<StateMachine, "keyCount" | "liveBytes">;
 
-const HISTOGRAM_CELLS = Histogram.cellsFor(DISK_SECONDS);
+const HISTOGRAM_CELLS = Histogram.cellCount(DISK_SECONDS);
 /** The median of this many syncs follows a change of the disk's speed soon, and ignores single slow ones. */
 const RECENT_SYNCS = 15;
 const CELLS = 2 * HISTOGRAM_CELLS + COUNTS.length + 1 + RECENT_SYNCS;

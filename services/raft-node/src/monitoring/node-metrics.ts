@@ -235,5 +235,5 @@ export function registerNodeMetrics(
     "At the member that `quorate recover` has recovered: how many of the former number of voters are not back yet.",
     () => recovery().missingVoters,
   );
-  roundTrips.showIn(registry);
+  roundTrips.registerIn(registry);
 }

@@ -24,7 +24,7 @@ describe("RoundTrips", () => {
         members: () => members,
       },
     );
-    trips.showIn(registry);
+    trips.registerIn(registry);
     const asked = (): string | undefined => /_count\{To="b2"\} (\d+)/.exec(registry.text())?.[1];
 
     time.advance(7000);

@@ -79,7 +79,7 @@ export class RoundTrips implements Disposable {
   }
 
   /** Sets the registry that gets a histogram for each member once it is probed. */
-  showIn(registry: MetricRegistry): void {
+  registerIn(registry: MetricRegistry): void {
     this.#registry = registry;
   }
 

@@ -8,7 +8,7 @@ import { sampleMachine } from "../../../../libs/inspection/testing/sample-machin
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   backlogHeaders,
-  batchCostOf,
+  readBatchCost,
   decodeNodeResponse,
   decodeNodeStatus,
   NODE_QUESTIONS,
@@ -48,7 +48,7 @@ function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
   );
   const told: RaftMessage[] = [];
   const server = new NodeServer(
-    { memberId: MEMBER, startedIn: startedIn as Term },
+    { memberId: MEMBER, startTerm: startedIn as Term },
     {
       transport: network.connect("member", exchange),
       subjects,
@@ -98,7 +98,7 @@ function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
     });
     const options = { timeoutMs: 1000, headers: client === undefined ? undefined : backlogHeaders(client) };
     gateway.request(subjects.node(MEMBER, "propose"), payload, options, (result) => {
-      if (result.kind === "answer") limit = batchCostOf(result.headers);
+      if (result.kind === "answer") limit = readBatchCost(result.headers);
     });
     time.advance(ms);
     const { requester } = told.pop() as Extract<RaftMessage, { kind: "propose" }>;
@@ -119,7 +119,7 @@ function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
     requestPayload(transport, subject, question, { timeoutMs: 100 }, (result) => {
       if (result.kind !== "answer") return;
       if (result.payload.length > 0) seen.decoded = decodeNodeStatus(result.payload);
-      else seen.parcel = NODE_STATUSES.valueIn(result);
+      else seen.parcel = NODE_STATUSES.unpack(result);
     });
     time.advance(200);
     return seen;

@@ -13,14 +13,14 @@ import {
   type Transport,
 } from "@quorate/transport";
 import {
-  backlogOf,
+  readBacklogClient,
   batchCostHeaders,
   decodeLeaseRequest,
   decodeMembershipChangeRequest,
   decodeProposeRequest,
   decodeReadRequest,
   isApplicable,
-  isStaleAt,
+  stalePositionFilter,
   staleHeaders,
   withoutCommands,
   decodeNodeQuestion,
@@ -28,7 +28,7 @@ import {
   NODE_QUESTIONS,
   NODE_STATUSES,
   PROPOSALS,
-  proposeRequestOf,
+  toProposeRequest,
   type StatusReportWithAge,
   type ResponsePartRequest,
   type NodeStatus,
@@ -90,7 +90,7 @@ export interface NodeServerDependencies {
 export interface NodeServerOptions {
   readonly memberId: MemberId;
   /** The term that this member knew when it was started. */
-  readonly startedIn: Term;
+  readonly startTerm: Term;
 }
 
 /** Receives the requests of gateways, fan-outs and agents. */
@@ -154,8 +154,8 @@ export class NodeServer {
   }
 
   #propose(message: InboundMessage): void {
-    const proposal = PROPOSALS.valueIn(message);
-    const request = proposal ? proposeRequestOf(proposal) : tryDecode(decodeProposeRequest, message.payload);
+    const proposal = PROPOSALS.unpack(message);
+    const request = proposal ? toProposeRequest(proposal) : tryDecode(decodeProposeRequest, message.payload);
     let stale: StaleCommands | undefined = undefined;
     const requester = this.#requester(message, "propose", request?.gateway, () => stale);
     if (request === undefined) return requester.respond(malformed());
@@ -164,7 +164,7 @@ export class NodeServer {
     if (!this.#deliveries.first(request.gateway, request.sequence)) return;
     // The broker may have delivered this request before the restart, when this member led that term. So its outcome is
     // unknown.
-    if (request.expectedTerm <= this.options.startedIn) return this.#refuse(requester, "restarted");
+    if (request.expectedTerm <= this.options.startTerm) return this.#refuse(requester, "restarted");
     const clusterVersion = this.dependencies.clusterVersion();
     // A leader raises the version and the revision first. The gateway repeats the batch.
     if (isOldVersion(clusterVersion) || this.dependencies.owesJump())
@@ -172,7 +172,7 @@ export class NodeServer {
     // Usually the gateway runs a newer build than some member. That member could not apply the entry.
     if (!isApplicable(request.batch, clusterVersion)) return requester.respond(malformed());
     stale = this.#findStaleCommands(request);
-    const { batch, traces } = stale ? withoutCommands(request, isStaleAt(request.stamps!, stale)) : request;
+    const { batch, traces } = stale ? withoutCommands(request, stalePositionFilter(request.stamps!, stale)) : request;
     if (stale !== undefined && batch.length === 0) {
       requester.span?.end("stale");
       return requester.respond(encodeResults([]));
@@ -263,7 +263,7 @@ export class NodeServer {
   #status(message: InboundMessage): void {
     const { transport, status, directPeers } = this.dependencies;
     const { payload, reply } = message;
-    const packed = NODE_QUESTIONS.valueIn(message);
+    const packed = NODE_QUESTIONS.unpack(message);
     const response = this.#respondToQuery(packed ?? tryDecode(decodeNodeQuestion, payload) ?? { kind: "status" });
     if (reply === undefined) return;
     const nodeStatus = status();
@@ -311,7 +311,7 @@ export class NodeServer {
   ): Requester {
     const span = startRequestSpan(this.dependencies.tracer, name, message.headers);
     const waits = new RequestWaits(name === "propose" ? "write" : "read", span, this.dependencies);
-    const client = backlogOf(message.headers);
+    const client = readBacklogClient(message.headers);
     if (gateway !== undefined && client !== undefined)
       this.#batchLimit.backlog(gateway, client, this.dependencies.clock.now());
     const headers = (): Headers | undefined => {

@@ -13,9 +13,9 @@ import type { SiteChangeRequest, SitePlan, SiteRefusal } from "@quorate/wire";
 import {
   hasStandbys,
   NO_STANDBY,
-  nameIn,
-  nameOf,
-  namesOf,
+  memberNameById,
+  memberDisplayName,
+  formatMemberNames,
   parseSites,
   faultToleranceWarning,
   sitesAmong,
@@ -64,7 +64,7 @@ export function judgeFailover(
     (member) => mayUseOtherSites && !siteMembers.includes(member) && votesWithItsSite(membership, member),
   );
   const source = findMostUpToDate([...running.toSorted((a, b) => (a.id < b.id ? -1 : 1)), ...otherCandidates], survey);
-  const sourceName = nameIn(membership, source.id);
+  const sourceName = memberNameById(membership, source.id);
   if ((request.source ?? sourceName) !== sourceName)
     return {
       refusal: `the most up-to-date member that answers is ${sourceName} now, and not ${request.source}. Nothing was changed`,
@@ -72,12 +72,12 @@ export function judgeFailover(
   const missing = siteMembers.filter((member) => !running.includes(member));
   const notes = [
     aliveReason !== undefined && `The cluster lives (${aliveReason}), so a failover would be refused now.`,
-    `Site ${site} becomes the cluster: ${namesOf(running)}. It goes on with the data of ${sourceName}.`,
+    `Site ${site} becomes the cluster: ${formatMemberNames(running)}. It goes on with the data of ${sourceName}.`,
     otherCandidates.some(({ id }) => id === source.id)
       ? `Keep ${sourceName} running until the command has finished: it has the newest writes, passes them on, and then becomes a standby.`
       : running.length > 1 && "Until the others have followed that member, new writes are on one disk.",
     missing.length > 0 &&
-      `Warning: these members of the site don't answer, and may have newer writes: ${namesOf(missing)}. Start them first if you can.`,
+      `Warning: these members of the site don't answer, and may have newer writes: ${formatMemberNames(missing)}. Start them first if you can.`,
     reports.some(({ abandoned = [] }) => abandoned.length > 0) &&
       "Warning: an earlier failover was ordered here. If it serves behind a broken link, this one replaces it, and its writes until now are lost.",
     membership.configuration.incomingObject !== undefined &&
@@ -90,7 +90,7 @@ export function judgeFailover(
   ].filter((note) => note !== false);
   return {
     site,
-    voters: running.map(nameOf).sort(),
+    voters: running.map(memberDisplayName).sort(),
     notes,
     clusterId: membership.clusterId,
     sourceId: source.id,
@@ -131,7 +131,7 @@ function describeLiveness({ membership, reports }: SiteSurvey): string | undefin
     const sites = sitesAmong(
       membership.members.filter(({ id }) => membership.configuration.incoming.includes(id)),
     );
-    return `${nameIn(membership, reportWithLeader.id)} has a leader${sites.length === 1 ? `, and site ${sites[0]} has the votes` : ""}`;
+    return `${memberNameById(membership, reportWithLeader.id)} has a leader${sites.length === 1 ? `, and site ${sites[0]} has the votes` : ""}`;
   }
   const canVote = (member: MemberId): boolean =>
     reports.some(({ id, isSound, isAwaiting }) => id === member && isSound && isAwaiting !== true);
@@ -144,10 +144,10 @@ function describeDataLoss(source: SiteReport, { membership, reports }: SiteSurve
     (report) => !hasLeader && compareLogEnds(report.last, source.last) > 0 && report.revision > revision,
   );
   return [
-    `May be lost: writes after revision ${revision} that have not reached ${nameIn(membership, source.id)}; ${ageText(writtenAt, now)}.`,
+    `May be lost: writes after revision ${revision} that have not reached ${memberNameById(membership, source.id)}; ${ageText(writtenAt, now)}.`,
     ...newerCopies.map(
       (report) =>
-        `Also missing: ${keptRevisionsText({ fromRevision: revision + 1, toRevision: report.revision })}, which ${nameIn(membership, report.id)} has. It quarantines them.`,
+        `Also missing: ${keptRevisionsText({ fromRevision: revision + 1, toRevision: report.revision })}, which ${memberNameById(membership, report.id)} has. It quarantines them.`,
     ),
   ];
 }

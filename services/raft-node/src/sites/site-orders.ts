@@ -118,7 +118,7 @@ export class SiteRequestHandler {
         const peer = peers.find(({ member }) => member === id);
         if (peer === undefined) return [];
         return [
-          [hexId(id), { name, lag: peer.match > 0 ? this.#lag.of(peer.match, clock.now()) : undefined }],
+          [hexId(id), { name, lag: peer.match > 0 ? this.#lag.measure(peer.match, clock.now()) : undefined }],
         ];
       }),
     );
@@ -251,7 +251,7 @@ export class SiteRequestHandler {
     const newest = Math.max(revision, this.lineage.ancestors[0]?.nextRevision ?? 0);
     return createSourceIntent({
       clusterId,
-      at,
+      confirmedAt: at,
       sites,
       isFailover: true,
       source: this.lineage,

@@ -60,7 +60,7 @@ export function judgeSwitch(
   if (unknownName !== undefined) return unknownSite(unknownName, membership);
   const site = sites.join();
   const voters = sites.flatMap((name) => votersAt(membership, name));
-  const plan = { site, voters: voters.map(nameOf).sort(), clusterId };
+  const plan = { site, voters: voters.map(memberDisplayName).sort(), clusterId };
   const demoted = members.filter((member) => configuration.incoming.includes(member.id) && !voters.includes(member));
   const promoted = voters.filter(({ id }) => !configuration.incoming.includes(id));
   if (demoted.length + promoted.length === 0)
@@ -75,13 +75,13 @@ export function judgeSwitch(
   );
   if (notReady.length > 0)
     return {
-      refusal: `every member of site ${site} must run and keep up, and these don't: ${namesOf(notReady)}. Wait for them, or remove them`,
+      refusal: `every member of site ${site} must run and keep up, and these don't: ${formatMemberNames(notReady)}. Wait for them, or remove them`,
     };
   const withoutSite = demoted.filter((member) => member.site === undefined);
   const notes = [
-    `The votes move to site ${site}: ${namesOf(voters)}. Nothing is lost.`,
-    demoted.length > 0 && `These voters become standbys: ${namesOf(demoted)}.`,
-    withoutSite.length > 0 && `Warning: the way back needs --site at ${namesOf(withoutSite)}.`,
+    `The votes move to site ${site}: ${formatMemberNames(voters)}. Nothing is lost.`,
+    demoted.length > 0 && `These voters become standbys: ${formatMemberNames(demoted)}.`,
+    withoutSite.length > 0 && `Warning: the way back needs --site at ${formatMemberNames(withoutSite)}.`,
     sites.length === 1 && fewerVotersWarning(site, voters.length, membership),
     faultToleranceWarning(voters.length),
   ].filter((note) => note !== false);
@@ -128,14 +128,14 @@ export function sitesAmong(members: readonly ClusterMember[]): string[] {
   return [...new Set(members.flatMap(({ site }) => site ?? []))].sort();
 }
 
-export function nameIn({ members }: Membership, id: MemberId): string {
-  return nameOf(members.find((member) => member.id === id) ?? { id, name: "" });
+export function memberNameById({ members }: Membership, id: MemberId): string {
+  return memberDisplayName(members.find((member) => member.id === id) ?? { id, name: "" });
 }
 
-export function nameOf({ id, name }: Pick<ClusterMember, "id" | "name">): string {
+export function memberDisplayName({ id, name }: Pick<ClusterMember, "id" | "name">): string {
   return name || `member ${hexId(id)}`;
 }
 
-export function namesOf(members: readonly ClusterMember[]): string {
-  return members.map(nameOf).sort().join(", ");
+export function formatMemberNames(members: readonly ClusterMember[]): string {
+  return members.map(memberDisplayName).sort().join(", ");
 }

@@ -9,11 +9,11 @@ describe("the lag of a standby", () => {
   const now = 1_000_000 as Instant;
 
   it("is none if it has every entry, however old that is", () => {
-    expect(lag.of(100_000, (now * 2) as Instant)).toEqual({ seconds: 0, revisions: 0 });
+    expect(lag.measure(100_000, (now * 2) as Instant)).toEqual({ seconds: 0, revisions: 0 });
   });
 
   it.each([50, 3000, 90_000])("is nearly exact %i entries behind", (entries) => {
-    const { seconds, revisions } = lag.of(100_000 - entries, now);
+    const { seconds, revisions } = lag.measure(100_000 - entries, now);
     expect(Math.abs(seconds / (entries / 100) - 1)).toBeLessThan(0.06);
     expect(Math.abs(revisions / (entries * 2) - 1)).toBeLessThan(0.06);
   });

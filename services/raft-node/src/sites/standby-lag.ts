@@ -32,7 +32,7 @@ export class StandbyLag {
    *
    * @param match The last entry that the standby has stored. If that is before all samples, the lag counts from the oldest one.
    */
-  of(match: number, now: Instant): Lag {
+  measure(match: number, now: Instant): Lag {
     const samples = this.#samples;
     const firstMissing = samples.findIndex(({ index }) => index > match);
     if (firstMissing === -1) return { seconds: 0, revisions: 0 };

@@ -1,9 +1,9 @@
 import type { Revision } from "@quorate/mvcc";
 import {
   firstSamples,
-  historyBytesOf,
-  keptBytesOf,
-  nextRoomAt,
+  estimateHistoryBytes,
+  estimateRetainedBytes,
+  nextCompactableAt,
   spaceCompaction,
   withSample,
   type HistoryState,
@@ -70,17 +70,17 @@ describe("spaceCompaction", () => {
 
 describe("the estimates of history", () => {
   it("leave out the current keys, and what a compaction has passed", () => {
-    expect(historyBytesOf(factsAt(800))).toBe(790);
-    expect(historyBytesOf(factsAt(800, { liveBytes: 800 }))).toBe(0);
-    expect(historyBytesOf(factsAt(800, { freedRevision: 75 }))).toBe(50);
+    expect(estimateHistoryBytes(factsAt(800))).toBe(790);
+    expect(estimateHistoryBytes(factsAt(800, { liveBytes: 800 }))).toBe(0);
+    expect(estimateHistoryBytes(factsAt(800, { freedRevision: 75 }))).toBe(50);
   });
 
   it("count young history as kept", () => {
-    expect([830, 860].map((seconds) => keptBytesOf(factsAt(seconds), POLICY))).toEqual([110, 10]);
+    expect([830, 860].map((seconds) => estimateRetainedBytes(factsAt(seconds), POLICY))).toEqual([110, 10]);
   });
 
   it("tell when the next step is old enough", () => {
-    expect(nextRoomAt(factsAt(800, { freedRevision: 70 }), POLICY)).toBe(860_000);
+    expect(nextCompactableAt(factsAt(800, { freedRevision: 70 }), POLICY)).toBe(860_000);
   });
 });
 

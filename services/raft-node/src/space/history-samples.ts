@@ -71,19 +71,19 @@ export function spaceCompaction(
 }
 
 /** Estimates the bytes that a compaction of everything would free. */
-export function historyBytesOf(history: HistoryState): number {
+export function estimateHistoryBytes(history: HistoryState): number {
   const writtenBytes = history.present.writtenBytes - writtenUpTo(history, history.freedRevision);
   return Math.max(0, Math.min(history.storedBytes - history.liveBytes, writtenBytes));
 }
 
 /** Estimates the bytes that must stay: the current keys, and the history that is too young. */
-export function keptBytesOf(history: HistoryState, { keptMs }: SpacePolicy): number {
+export function estimateRetainedBytes(history: HistoryState, { keptMs }: SpacePolicy): number {
   const youngBytes = writtenSince(history, history.present.at - keptMs);
-  return history.storedBytes - Math.max(0, historyBytesOf(history) - youngBytes);
+  return history.storedBytes - Math.max(0, estimateHistoryBytes(history) - youngBytes);
 }
 
 /** Returns the time at which enough history will be old enough for a compaction to free `EXTRA_FREE_FRACTION` of the quota. */
-export function nextRoomAt(history: HistoryState, { quotaBytes, keptMs }: SpacePolicy): number {
+export function nextCompactableAt(history: HistoryState, { quotaBytes, keptMs }: SpacePolicy): number {
   const targetWrittenBytes = writtenUpTo(history, history.freedRevision) + EXTRA_FREE_FRACTION * quotaBytes;
   return (history.samples.find(({ writtenBytes }) => writtenBytes >= targetWrittenBytes) ?? history.present).at + keptMs;
 }

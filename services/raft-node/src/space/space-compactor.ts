@@ -18,14 +18,14 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { Logger } from "@quorate/telemetry";
-import { isHistoryToBlame, reserveBytesOf, type Room } from "@quorate/wire";
+import { isHistoryToBlame, reservedStoreBytes, type Room } from "@quorate/wire";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { proposeCompaction } from "./auto-compactor";
 import {
   firstSamples,
-  historyBytesOf,
-  keptBytesOf,
-  nextRoomAt,
+  estimateHistoryBytes,
+  estimateRetainedBytes,
+  nextCompactableAt,
   spaceCompaction,
   withSample,
   type HistoryState,
@@ -60,7 +60,7 @@ const RETRY_MS = 2000;
 /** A physical compaction that makes no progress for this long counts as failed. The next compaction starts it again. */
 const STALLED_MS = 60_000;
 const LOG_EVERY_MS = 10 * 60_000;
-/** The leader lets a proposal use the second half of the reserved space (see `reserveBytesOf`) if it takes at most this fraction of the free space. */
+/** The leader lets a proposal use the second half of the reserved space (see `reservedStoreBytes`) if it takes at most this fraction of the free space. */
 const SMALL_PROPOSAL_FRACTION = 1 / 64;
 /** A proposal that is smaller than this fraction of the free space is admitted without a check, and isn't counted in `#pending`. */
 const NEGLIGIBLE_FRACTION = 1 / 4096;
@@ -100,7 +100,7 @@ export class SpaceCompactor {
 
   /** The bytes that no compaction may free now. */
   get keptBytes(): number {
-    return keptBytesOf(this.#historyState(), this.policy);
+    return estimateRetainedBytes(this.#historyState(), this.policy);
   }
 
   /** Called when the applier reports responses. {@link applied} follows. */
@@ -167,8 +167,8 @@ export class SpaceCompactor {
     const cost = isFarFromQuota ? data.length : costOfBatch(data);
     if (cost === 0) return proposal;
     if (!isFarFromQuota && cost > SMALL_PROPOSAL_FRACTION * leftBytes) {
-      const historyBytes = historyBytesOf(this.#historyState());
-      const isShort = leftBytes - cost < reserveBytesOf({ historyBytes, freeBytes }) / 2;
+      const historyBytes = estimateHistoryBytes(this.#historyState());
+      const isShort = leftBytes - cost < reservedStoreBytes({ historyBytes, freeBytes }) / 2;
       if (isShort && isHistoryToBlame(historyBytes + inFlightBytes, quotaBytes) && !this.#hasAlarm)
         return undefined;
     }
@@ -223,9 +223,9 @@ export class SpaceCompactor {
 
   #notifyGateways(history: HistoryState): void {
     const now = history.present.at;
-    const compactableAt = Math.max(now, nextRoomAt(history, this.policy));
+    const compactableAt = Math.max(now, nextCompactableAt(history, this.policy));
     const freeBytes = this.#freeBytes;
-    const historyBytes = Math.round(historyBytesOf(history));
+    const historyBytes = Math.round(estimateHistoryBytes(history));
     const lastNotice = this.#lastNotice;
     const differs = (bytes: number, notifiedBytes: number): boolean =>
       Math.abs(bytes - notifiedBytes) > NOTIFY_FRACTION * Math.min(freeBytes, lastNotice!.room.freeBytes);

@@ -14,7 +14,7 @@ import {
 import type { ApplierMessage } from "../messages/applier-messages";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import type { AutoCompaction } from "./auto-compaction";
-import { agesOf } from "../timeline/revision-spans";
+import { revisionAges } from "../timeline/revision-spans";
 import { Space } from "./space";
 
 const QUOTA_BYTES = 1_000_000;
@@ -53,7 +53,7 @@ class Bench {
         ({ raft: { role: this.role, term: 7 }, condition: { alarms: this.alarms } }) as unknown as NodeView,
       liveBytes: () => this.liveBytes,
       roomChanged: (room: () => Room) => void (this.room = room()),
-      historyAges: agesOf(
+      historyAges: revisionAges(
         before?.writes.map(({ at }, index) => [index + 1, index + 1, at, at] as const) ?? [],
         before?.time.now() ?? 0,
       ),

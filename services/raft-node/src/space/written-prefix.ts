@@ -1,4 +1,4 @@
-import { binaryString, bytesOfBinaryString } from "@quorate/base";
+import { binaryString, binaryStringToBytes } from "@quorate/base";
 import { keyText } from "@quorate/inspection";
 import type { RequestOp } from "@quorate/mvcc";
 import { tryDecode } from "@quorate/protocol";
@@ -41,7 +41,7 @@ export class WrittenPrefix {
     let longest = "";
     for (const [prefix, count] of counts)
       if (2 * count > this.#keys.length && prefix.length > longest.length) longest = prefix;
-    return longest === "" ? undefined : keyText(bytesOfBinaryString(longest));
+    return longest === "" ? undefined : keyText(binaryStringToBytes(longest));
   }
 
   committed(entries: readonly Entry[]): void {

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { VirtualTime } from "@quorate/base";
 import { createLogger } from "@quorate/telemetry";
-import { Ballast, BALLAST_FILE, giveUpBallast, makeRoomAtStart } from "./ballast";
+import { Ballast, BALLAST_FILE, giveUpBallast, trimBallastAtStart } from "./ballast";
 
 const MIB = 1024 * 1024;
 const BYTES = 3 * MIB;
@@ -25,7 +25,7 @@ function build(free: number) {
       { clock: new VirtualTime(), logger, freeBytes: () => Promise.resolve(disk.free) },
     );
   const startsAgain = (ballastBytes = BYTES): void =>
-    makeRoomAtStart({ dataDir, ballastBytes }, { logger, freeBytes: () => disk.free });
+    trimBallastAtStart({ dataDir, ballastBytes }, { logger, freeBytes: () => disk.free });
   const size = (): number | undefined => statSync(path, { throwIfNoEntry: false })?.size;
   return { dataDir, path, logger, disk, ballast, startsAgain, size };
 }

@@ -3,7 +3,7 @@ import { existsSync, rmSync, statSync, truncateSync } from "node:fs";
 import { open, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { pause, type Clock, type Timer } from "@quorate/base";
-import { fileSystemOf } from "@quorate/options";
+import { inspectFileSystem } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 
 /** The file's name in the data directory. */
@@ -102,7 +102,7 @@ export class Ballast implements AsyncDisposable {
  * Called before the databases are opened. Removes the ballast if the disk is nearly full, and shrinks it if the option
  * is smaller now.
  */
-export function makeRoomAtStart(
+export function trimBallastAtStart(
   options: BallastOptions,
   dependencies: { readonly logger: Logger; readonly freeBytes?: (directory: string) => number },
 ): void {
@@ -110,7 +110,7 @@ export function makeRoomAtStart(
   const path = join(dataDir, BALLAST_FILE);
   const size = sizeOf(path);
   if (size === 0) return;
-  const free = dependencies.freeBytes?.(dataDir) ?? fileSystemOf(dataDir).freeBytes;
+  const free = dependencies.freeBytes?.(dataDir) ?? inspectFileSystem(dataDir).freeBytes;
   if (free < ballastBytes) return giveUpBallast(dataDir, dependencies.logger);
   if (size > ballastBytes) {
     if (ballastBytes === 0) rmSync(path);

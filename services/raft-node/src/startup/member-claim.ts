@@ -1,5 +1,5 @@
 import { hostname } from "node:os";
-import { hexId, textOf, utf8 } from "@quorate/base";
+import { hexId, decodeUtf8, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { requestOnce, type Subscription, type Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
@@ -32,7 +32,7 @@ export async function lockMemberId(
   const { transport, subjects } = dependencies;
   const subject = subjects.claim(memberId);
   const holder = await requestOnce(transport, subject, new Uint8Array(0), RESPONSE_TIMEOUT_MS);
-  if (holder !== undefined) throw new MemberAlreadyRunningError(memberId, textOf(holder));
+  if (holder !== undefined) throw new MemberAlreadyRunningError(memberId, decodeUtf8(holder));
   return transport.subscribe(subject, ({ reply }) => {
     if (reply !== undefined) transport.publish(reply, utf8(`process ${process.pid} on ${hostname()}`));
   });

@@ -3,13 +3,13 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock, systemScheduler, type ActorRef } from "@quorate/base";
 import { awaitedRecovery } from "@quorate/lineage";
-import { LOG_DIRECTORY, directoryIdOf } from "@quorate/member-folder";
+import { LOG_DIRECTORY, ensureDirectoryId } from "@quorate/member-folder";
 import type { EntryId } from "@quorate/raft";
 import type { LogFoundation, LogStart } from "@quorate/storage";
 import { DatabaseReadLock } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
 import { ReaderFallback } from "../answers/reader-fallback";
-import { endOf } from "../log/log-end";
+import { lastLogPosition } from "../log/log-end";
 import type { LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
 import { announceCorruption } from "./connect-to-broker";
 import { CorruptStateError, isCorruption } from "../disk/damage";
@@ -89,7 +89,7 @@ export async function openData(
   const decision: StartDecision = decideStart(options.dataDir, { ...logState, ...state });
   const { incarnation, hardState, promised: repairTarget } = decision;
   const recoveryEntry =
-    options.lineage && (awaitedRecovery(options.lineage, endOf(logState.start).at) as EntryId | undefined);
+    options.lineage && (awaitedRecovery(options.lineage, lastLogPosition(logState.start).at) as EntryId | undefined);
   const isRecoveryEntryLater = recoveryEntry !== undefined && recoveryEntry.term > (repairTarget?.at.term ?? 0);
   return {
     ...state,
@@ -150,7 +150,7 @@ function initialLogContents({
       clusterName: cluster,
       memberId,
       memberName: name,
-      directoryId: directoryIdOf(dataDir),
+      directoryId: ensureDirectoryId(dataDir),
     },
     configuration: { incoming: initialCluster.map(({ id }) => id), outgoing: [], learners: [] },
   };

@@ -1,7 +1,7 @@
 import {
   brokerCountAdvice,
   fileSystemAdvice,
-  fileSystemOf,
+  inspectFileSystem,
   freeSpaceAdvice,
   voterCountAdvice,
   type Advice,
@@ -50,7 +50,7 @@ function diskAdvice(
   usedBytes: number,
 ): readonly (Advice | undefined)[] {
   try {
-    const fileSystem = fileSystemOf(dataDir);
+    const fileSystem = inspectFileSystem(dataDir);
     const kind = fileSystemAdvice(fileSystem.kind);
     return [
       kind && { ...kind, text: `the data directory (${dataDir}, ${fileSystem.kind}) ${kind.text}` },

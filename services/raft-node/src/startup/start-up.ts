@@ -1,6 +1,6 @@
 import { hexId } from "@quorate/base";
 import {
-  isAtLeast,
+  isAtLeastAsUpToDate,
   type Configuration,
   type EntryId,
   type HardState,
@@ -16,7 +16,7 @@ import {
   type LogStart,
 } from "@quorate/storage";
 import type { AnchorBeginning } from "../messages/log-writer-messages";
-import { type AnchorFindings, endOf } from "../log/log-end";
+import { type AnchorFindings, lastLogPosition } from "../log/log-end";
 import { OnlyCopyError } from "../disk/damage";
 
 /** What a start has read from the log, the anchor and the applied state. */
@@ -75,7 +75,7 @@ function findLostEntry(
   record: AnchorRecord | undefined,
   position: AppliedPosition,
 ): AnchorBeginning["promised"] {
-  const { at: last } = endOf(start);
+  const { at: last } = lastLogPosition(start);
   const knownEntries: NonNullable<AnchorBeginning["promised"]>[] = [];
   if (record !== undefined) {
     knownEntries.push({ at: record.last, chain: record.chain });
@@ -86,10 +86,10 @@ function findLostEntry(
   const applied = { term: position.term, index: position.index } as EntryId;
   if (lacks(start, applied)) knownEntries.push({ at: repairTargetFor(applied, last), chain: undefined });
   return knownEntries
-    .filter(({ at }) => !isAtLeast(last, at))
+    .filter(({ at }) => !isAtLeastAsUpToDate(last, at))
     .reduce<AnchorBeginning["promised"]>(
       (furthest, entry) =>
-        furthest === undefined || !isAtLeast(furthest.at, entry.at) ? entry : furthest,
+        furthest === undefined || !isAtLeastAsUpToDate(furthest.at, entry.at) ? entry : furthest,
       undefined,
     );
 }
@@ -99,7 +99,7 @@ function lacks(start: LogStart, { term, index }: EntryId): boolean {
   const { compacted, termRuns } = start;
   if (index < compacted.index) return false; // the state lags behind the log
   const run = termRuns.findLast((first) => first.index <= index) ?? compacted;
-  return index > endOf(start).at.index || run.term !== term;
+  return index > lastLogPosition(start).at.index || run.term !== term;
 }
 
 /**
@@ -109,7 +109,7 @@ function lacks(start: LogStart, { term, index }: EntryId): boolean {
  * reach a later term.
  */
 function repairTargetFor(applied: EntryId, last: EntryId): EntryId {
-  return isAtLeast(last, applied) ? ({ term: last.term + 1, index: 0 } as EntryId) : applied;
+  return isAtLeastAsUpToDate(last, applied) ? ({ term: last.term + 1, index: 0 } as EntryId) : applied;
 }
 
 function newerHardState(dataDir: string, log: HardState, record: AnchorRecord | undefined): HardState {
@@ -145,8 +145,8 @@ function expectSameHistory(
   inLog: LogPosition | undefined,
 ): void {
   if (inLog === undefined || chain === undefined) return;
-  const isReplaced = inLog.at.term !== last.term && endOf(start).at.term > last.term;
-  const isRolledBack = inLog.at.term !== last.term && endOf(start).at.term < last.term;
+  const isReplaced = inLog.at.term !== last.term && lastLogPosition(start).at.term > last.term;
+  const isRolledBack = inLog.at.term !== last.term && lastLogPosition(start).at.term < last.term;
   const isSame = inLog.at.term === last.term && chain === inLog.chain;
   if (isSame || isReplaced || isRolledBack) return;
   throw corruptionError(dataDir, `entry ${last.index} of its log differs from the one that the anchor names`);
@@ -162,7 +162,7 @@ function missingAnchorError(dataDir: string, corruptSlots: number): StorageCorru
 }
 
 function lostEntriesError(dataDir: string, start: LogStart, lost: EntryId): StorageCorruptionError {
-  const { at } = endOf(start);
+  const { at } = lastLogPosition(start);
   return new OnlyCopyError(
     `Cannot start from ${dataDir}: the log lost entries that were acknowledged. It ends at ${at.index} of term ${at.term}, and ` +
       `once held ${lost.index} of term ${lost.term}. This member is the only one of its cluster, so no other member has these entries. ` +

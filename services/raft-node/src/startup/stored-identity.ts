@@ -7,17 +7,17 @@ import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { openAppliedState } from "../disk/open-applied-state";
 
 /** Reads a stopped member's identity and its member list from its databases. */
-export async function storedIdentityOf(
+export async function readIdentityFromDatabases(
   dataDir: string,
 ): Promise<{ readonly identity: LogIdentity } & Pick<Membership, "members" | "configuration">> {
   await using log = await RocksLogStorage.open({ directory: join(dataDir, LOG_DIRECTORY) });
   const { identity, compacted } = log.start;
-  const { membership } = await lookAtState(dataDir, compacted.index);
+  const { membership } = await inspectState(dataDir, compacted.index);
   return { identity, members: membership.members, configuration: membership.configuration };
 }
 
 /** Opens the state of a stopped member, and closes it again. `compacted`: see {@link openAppliedState}. */
-export async function lookAtState(
+export async function inspectState(
   dataDir: string,
   compacted: LogIndex,
 ): Promise<Pick<StateMachine, "position" | "membership" | "auth">> {

@@ -1,4 +1,4 @@
-import { ByteArena, textOf, utf8 } from "@quorate/base";
+import { ByteArena, decodeUtf8, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type {
@@ -250,7 +250,7 @@ function readFeed(record: RecordReader): ApplierReport {
   const withoutPrevious = record.number() === 1;
   let traces: Map<number, string> | undefined;
   for (let left = record.number(); left > 0; left -= 1)
-    (traces ??= new Map()).set(record.number(), textOf(record.bytes()));
+    (traces ??= new Map()).set(record.number(), decodeUtf8(record.bytes()));
   const batch = record.number() === 1 ? record.bytes(eventMemory) : undefined;
   return { kind: "feed", span, batch, withoutPrevious, ...(traces !== undefined && { traces }) };
 }

@@ -140,13 +140,13 @@ export class ChannelReceiver<Message> {
     if (sent === this.#taken) return;
     const end = Atomics.load(counters, END);
     const record = this.#record;
-    record.at = counters[FIRST]!;
+    record.position = counters[FIRST]!;
     const messages: Message[] = [];
     for (; this.#taken !== sent; this.#taken = (this.#taken + 1) | 0) {
-      const isShared = record.at < end && this.#memory.numbers[record.at] === this.#taken;
+      const isShared = record.position < end && this.#memory.numbers[record.position] === this.#taken;
       messages.push(isShared ? this.#read(record) : this.#fromPort());
     }
-    counters[FIRST] = record.at;
+    counters[FIRST] = record.position;
     Atomics.store(counters, TAKEN, sent);
     this.receive(messages);
     // Free the borrowed buffers now, so that their memory is reused. The garbage collector would first let megabytes of new memory be allocated.
@@ -161,7 +161,7 @@ export class ChannelReceiver<Message> {
   }
 
   #read(record: RecordReader): Message {
-    record.at += 1; // the number of the message
+    record.position += 1; // the number of the message
     return this.codec.read(record);
   }
 }

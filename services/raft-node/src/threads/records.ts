@@ -88,7 +88,7 @@ export class RecordWriter {
 export class RecordReader {
   readonly #arena: ByteArena | undefined;
   /** The position of the next field, counted in numbers. */
-  at = 0;
+  position = 0;
 
   constructor(private readonly memory: RecordMemory) {
     this.#arena = memory.buffer instanceof SharedArrayBuffer ? new ByteArena() : undefined;
@@ -96,7 +96,7 @@ export class RecordReader {
 
   /** Reads a number. An integer is returned as a 32-bit integer, because V8 stores a small integer in an object without an allocation only if it knows that it is one. */
   number(): number {
-    const value = this.memory.numbers[this.at++];
+    const value = this.memory.numbers[this.position++];
     invariant(value !== undefined, "a record is read as it was written");
     return (value | 0) === value ? value | 0 : value;
   }
@@ -118,8 +118,8 @@ export class RecordReader {
    */
   bytes(arena = this.#arena): Uint8Array {
     const length = this.number();
-    const start = this.at * NUMBER_BYTES;
-    this.at += Math.ceil(length / NUMBER_BYTES);
+    const start = this.position * NUMBER_BYTES;
+    this.position += Math.ceil(length / NUMBER_BYTES);
     const view = this.memory.bytes.subarray(start, start + length);
     return arena?.copy(view) ?? view;
   }

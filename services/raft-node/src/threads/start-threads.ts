@@ -20,7 +20,7 @@ import type { LogWriterThreadData } from "./log-writer-thread";
 import type { ReaderThreadData } from "./reader-thread";
 import { ThreadRef } from "./thread-ref";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
-import { stateMemoryOf } from "../disk/open-applied-state";
+import { computeStateMemory } from "../disk/open-applied-state";
 
 /** Chunks of a snapshot in flight. Sender and receiver each need memory for this many chunks. */
 export const SNAPSHOT_WINDOW_CHUNKS = 8;
@@ -137,7 +137,7 @@ export function startApplier(
     directory: dataDir,
     compacted: start.compacted.index,
     logEnd: start.tail.at(-1)?.index ?? start.compacted.index,
-    memory: stateMemoryOf(budget, options.quotaBytes),
+    memory: computeStateMemory(budget, options.quotaBytes),
     cache: budget.keyValueCache,
     fullRoomBytes: budget.shortBytes - budget.fullBytes,
     share: share.memory,

@@ -5,7 +5,7 @@ import type { MemberId } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 
 /** Returns a member's name, or a label with its id, because a member has no name until it has started. */
-export function nameOf({ members }: Membership, id: MemberId): string {
+export function memberNameOrId({ members }: Membership, id: MemberId): string {
   return members.find((member) => member.id === id)?.name || `member ${hexId(id)}`;
 }
 
@@ -22,7 +22,7 @@ export function membershipEvents(
 ): EventRecord[] {
   if (!after.founded) return [];
   if (!before.founded) {
-    const names = after.members.map(({ id }) => nameOf(after, id)).sort();
+    const names = after.members.map(({ id }) => memberNameOrId(after, id)).sort();
     return [
       { id: "founded", time, kind: "member-added", text: `the cluster has begun with ${names.join(", ")}` },
     ];

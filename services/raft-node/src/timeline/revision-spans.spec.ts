@@ -1,5 +1,5 @@
 import type { RevisionSpan } from "@quorate/inspection";
-import { agesOf, mergedSpans, SPANS_MAX, timesOf } from "./revision-spans";
+import { revisionAges, mergedSpans, SPANS_MAX, findRevisionTimes } from "./revision-spans";
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
@@ -9,7 +9,7 @@ describe("the times of revisions", () => {
       [50, 50, 0, 1000],
       [51, 52, 1000, 1500],
     ]);
-    expect(timesOf(spans, [-1, 1, 50, 51, 53])).toEqual([{ revision: 51, earliest: 1000, latest: 1500 }]);
+    expect(findRevisionTimes(spans, [-1, 1, 50, 51, 53])).toEqual([{ revision: 51, earliest: 1000, latest: 1500 }]);
   });
 
   it("lie between their neighbours if no leader has seen them", () => {
@@ -18,7 +18,7 @@ describe("the times of revisions", () => {
       [6, 6, 0, 4000],
       [7, 7, 90_000, 90_500],
     ]);
-    expect(timesOf(spans, [5])).toEqual([{ revision: 5, earliest: 1000, latest: 4000 }]);
+    expect(findRevisionTimes(spans, [5])).toEqual([{ revision: 5, earliest: 1000, latest: 4000 }]);
   });
 
   it("stay true and as exact as promised over years, in bounded space", () => {
@@ -30,7 +30,7 @@ describe("the times of revisions", () => {
     for (let at = 0; at < written.length; at += 50)
       spans = mergedSpans([...spans, ...written.slice(at, at + 50)]);
     expect(spans.length).toBeLessThan(SPANS_MAX);
-    const times = timesOf(
+    const times = findRevisionTimes(
       spans,
       written.map(([revision]) => revision),
     );
@@ -56,7 +56,7 @@ describe("the times of revisions", () => {
       [2, 5, 500, 7000],
       [6, 8, 2500, 3000],
     ];
-    expect(agesOf(spans, 10_000)).toEqual([
+    expect(revisionAges(spans, 10_000)).toEqual([
       { revision: 5, ageMs: 3000 },
       { revision: 8, ageMs: 3000 },
     ]);

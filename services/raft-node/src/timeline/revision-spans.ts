@@ -37,7 +37,7 @@ export function mergedSpans(spans: readonly RevisionSpan[]): RevisionSpan[] {
 }
 
 /** Returns the times that are known. A revision that no span has lies between its neighbours. */
-export function timesOf(spans: readonly RevisionSpan[], revisions: readonly number[]): RevisionTime[] {
+export function findRevisionTimes(spans: readonly RevisionSpan[], revisions: readonly number[]): RevisionTime[] {
   const spansWithStart = spans.filter(([, , earliest]) => earliest > 0);
   return revisions.flatMap((revision) => {
     const index = findFirstSpanFrom(spansWithStart, revision);
@@ -70,7 +70,7 @@ export function spansUpTo(spans: readonly RevisionSpan[], revision: number): Rev
 }
 
 /** Returns how long ago the store had reached the end of each span, oldest first. */
-export function agesOf(spans: readonly RevisionSpan[], now: number): { revision: Revision; ageMs: number }[] {
+export function revisionAges(spans: readonly RevisionSpan[], now: number): { revision: Revision; ageMs: number }[] {
   let ageMs = Infinity;
   return spans
     .filter(([, last], index) => last !== spans[index + 1]?.[1])

@@ -1,4 +1,4 @@
-import { hexId, textOf, type Clock } from "@quorate/base";
+import { hexId, decodeUtf8, type Clock } from "@quorate/base";
 import type { TimelineResponse, TimelineCursor, TimelineQuery } from "@quorate/inspection";
 import { tryDecode } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
@@ -69,7 +69,7 @@ export class TimelineExchange {
       if (result.kind !== "answer") return;
       const response = tryDecode(decodeNodeResponse, result.payload);
       const [first] = response?.kind === "results" ? response.results : [];
-      const update = first?.ok === true ? parsed<TimelineResponse>(textOf(first.bytes)) : {};
+      const update = first?.ok === true ? parsed<TimelineResponse>(decodeUtf8(first.bytes)) : {};
       this.store.add(update);
       peer.cursor = update.cursor ?? peer.cursor;
     });

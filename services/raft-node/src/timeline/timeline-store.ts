@@ -7,7 +7,7 @@ import {
   type TimelineResponse,
   type TimelineQuery,
 } from "@quorate/inspection";
-import { mergedSpans, timesOf } from "./revision-spans";
+import { mergedSpans, findRevisionTimes } from "./revision-spans";
 
 export type TimelineContents = Pick<TimelineResponse, "events" | "spans">;
 
@@ -35,7 +35,7 @@ export class TimelineStore {
   respond({ told, spans, since, revisions, after }: TimelineQuery): TimelineResponse {
     this.add({ events: told, spans });
     if (Array.isArray(revisions))
-      return { times: timesOf(this.spans, revisions.slice(0, TIMED_REVISIONS_MAX)) };
+      return { times: findRevisionTimes(this.spans, revisions.slice(0, TIMED_REVISIONS_MAX)) };
     if (since !== undefined)
       return { events: this.events.filter(({ time, until = time }) => until >= since) };
     if (after === undefined) return {};

@@ -1,5 +1,5 @@
 import { utf8, VirtualTime } from "@quorate/base";
-import { downSince, EVENTS_PER_KIND_MAX, eventsOf, type TimelineResponse } from "@quorate/inspection";
+import { downSince, EVENTS_PER_KIND_MAX, visibleEvents, type TimelineResponse } from "@quorate/inspection";
 import type { Revision } from "@quorate/mvcc";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import { UNFOUNDED, type Alarm, type AppliedPosition, type Membership } from "@quorate/state-machine";
@@ -101,7 +101,7 @@ class Bench {
   }
 
   story(id: number): string[] {
-    const events = eventsOf(this.members.get(id)!.store.events, { isRoot: true });
+    const events = visibleEvents(this.members.get(id)!.store.events, { isRoot: true });
     return events.filter(({ kind }) => kind !== "member-started").map(({ text }) => text);
   }
 
@@ -160,7 +160,7 @@ describe("Timeline", () => {
       "m3 has lost the leader m1, and finds no other",
       "m1 doesn't answer m3",
     ]);
-    const events = eventsOf(bench.members.get(3)!.store.events, { isRoot: false });
+    const events = visibleEvents(bench.members.get(3)!.store.events, { isRoot: false });
     expect(["1", "2", "3"].map((id) => downSince(events, id))).toEqual([
       EPOCH + 13_500,
       EPOCH + 3500,

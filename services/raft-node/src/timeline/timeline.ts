@@ -6,7 +6,7 @@ import { ALARM_NAMES } from "@quorate/protocol";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { Alarm, AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
 import { newestWrite } from "./revision-spans";
-import { membershipEvents, nameOf } from "./membership-events";
+import { membershipEvents, memberNameOrId } from "./membership-events";
 import { parsed, TimelineExchange, type TimelineExchangeDependencies } from "./timeline-exchange";
 import type { TimelineStore } from "./timeline-store";
 
@@ -49,7 +49,7 @@ export class Timeline {
   #membership: Membership;
   #leadership: { readonly term: Term; readonly leader: MemberId | undefined } | undefined;
   #leaderless:
-    | { readonly since: number; readonly term: Term; readonly of?: MemberId | undefined; isTold?: true }
+    | { readonly since: number; readonly term: Term; readonly formerLeader?: MemberId | undefined; isTold?: true }
     | undefined;
   /** Set while this member leads: the index of the last entry of earlier terms, and the last revision and time that it has observed since it applied that entry. */
   #leading:
@@ -192,7 +192,7 @@ export class Timeline {
       this.#leaderless ??= {
         since: this.dependencies.wallClock(),
         term: before?.term ?? term,
-        of: before?.leader,
+        formerLeader: before?.leader,
       };
       return;
     }
@@ -242,7 +242,7 @@ export class Timeline {
   }
 
   #name(member: MemberId): string {
-    return member === this.options.memberId ? this.options.name : nameOf(this.#membership, member);
+    return member === this.options.memberId ? this.options.name : memberNameOrId(this.#membership, member);
   }
 
   #record(id: string, event: EventFields, time = this.dependencies.wallClock()): void {
@@ -273,7 +273,7 @@ export class Timeline {
     if (this.dependencies.wallClock() - leaderless.since < OUTAGE_MS_MIN) return;
     leaderless.isTold = true;
     const { memberId, name } = this.options;
-    const { of } = leaderless;
+    const { formerLeader: of } = leaderless;
     let problem: string;
     if (of === undefined) problem = "finds no leader";
     else if (of === memberId) problem = "has lost the leadership, and nobody has it";

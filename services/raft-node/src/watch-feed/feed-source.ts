@@ -1,12 +1,12 @@
 import { authVersionOf, NO_AUTH, encodeAuth, type AuthState } from "@quorate/auth";
-import { type ActorRef, bytesOfBinaryString, Deque, EMPTY_BYTES } from "@quorate/base";
+import { type ActorRef, binaryStringToBytes, Deque, EMPTY_BYTES } from "@quorate/base";
 import type { RevisionTraces } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
 import { decodeHistoryRequest, encodeFeedBatch, type FeedSpan } from "@quorate/wire";
 import { reportResponseFailure } from "../answers/answer-failure";
 import type { ResponseFailedReport, ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
-import { encodeHistory, FED_EVENTS_MAX, fitsFeed, withoutPreviousOf, withPreviousOf } from "./history";
+import { encodeHistory, FED_EVENTS_MAX, fitsFeed, withoutPreviousValues, withPreviousValues } from "./history";
 import type { KeptHistory } from "./kept-history";
 import type { AppliedState } from "../disk/applied-state";
 
@@ -75,8 +75,8 @@ export class FeedSource {
       if (!fitsFeed(view, events, withoutPrevious ? undefined : compactRevision, FEED_BYTES_MAX))
         return undefined;
       const feedEvents = withoutPrevious
-        ? withoutPreviousOf(events)
-        : withPreviousOf(view, events, compactRevision, applied.supersededRows);
+        ? withoutPreviousValues(events)
+        : withPreviousValues(view, events, compactRevision, applied.supersededRows);
       return encodeFeedBatch(
         { prevRevision, revision, compactRevision, term, authVersion, bare: false, withoutPrevious, traces },
         feedEvents,
@@ -96,7 +96,7 @@ export class FeedSource {
   ): Uint8Array {
     this.dependencies.kept.keep(before);
     return encodeFeedBatch(
-      { ...span, bare: true, changedPrefixes: changedPrefixes.map(bytesOfBinaryString), traces },
+      { ...span, bare: true, changedPrefixes: changedPrefixes.map(binaryStringToBytes), traces },
       [],
     );
   }
@@ -113,7 +113,7 @@ export class FeedSource {
     const { stateMachine } = state;
     try {
       const request = decodeHistoryRequest(next.request);
-      const users = request.withUsers ? this.#users.of(stateMachine.auth) : undefined;
+      const users = request.withUsers ? this.#users.encode(stateMachine.auth) : undefined;
       const { position } = stateMachine;
       const compactRevision = (request.wasSynced && kept.read(request.from.main)) ?? position.compactRevision;
       const store = {
@@ -135,7 +135,7 @@ export class EncodedUsers {
   #state: AuthState | undefined;
   #bytes: Uint8Array = EMPTY_BYTES;
 
-  of(state: AuthState): Uint8Array {
+  encode(state: AuthState): Uint8Array {
     if (state === this.#state) return this.#bytes;
     const users = [...state.users].map(([name, user]) => [name, { ...user, passwordHash: "" }] as const);
     this.#bytes = encodeAuth({ ...state, users: new Map(users) });

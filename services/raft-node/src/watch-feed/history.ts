@@ -68,7 +68,7 @@ export function encodeHistory(
     isFirst = false;
     if (isWanted) events.push(event);
   }
-  const feedEvents = withPrevious ? withPreviousOf(view, events, compactRevision) : withoutPreviousOf(events);
+  const feedEvents = withPrevious ? withPreviousValues(view, events, compactRevision) : withoutPreviousValues(events);
   return encodeHistoryEvents({ ...head, next, skipped: meter.skipped }, feedEvents);
 }
 
@@ -92,7 +92,7 @@ export function fitsFeed(
 }
 
 /** Returns each event with the version that it superseded, if that is still known. */
-export function withPreviousOf(
+export function withPreviousValues(
   view: ReadView,
   events: readonly Event[],
   compactRevision: Revision,
@@ -102,7 +102,7 @@ export function withPreviousOf(
   return events.map((event, index) => ({ event, prevKv: previous[index] }));
 }
 
-export function withoutPreviousOf(events: readonly Event[]): FedEvent[] {
+export function withoutPreviousValues(events: readonly Event[]): FedEvent[] {
   return events.map((event) => ({ event, prevKv: undefined }));
 }
 

@@ -1,7 +1,7 @@
 import { hexId, messageOf, pause, type ActorRef, type Clock } from "@quorate/base";
 import type { WitnessFacts } from "@quorate/inspection";
 import type { ClusterIdentity } from "@quorate/lineage";
-import { isVoter, objectsOf } from "@quorate/quorum";
+import { isVoter, pickWitnessKeys } from "@quorate/quorum";
 import type { EntryId, MemberId, RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
@@ -9,7 +9,7 @@ import type { Transport } from "@quorate/transport";
 import { leaderLostAfterMs, type Subjects } from "@quorate/wire";
 import { contend, WitnessStores, type WitnessStore } from "@quorate/witness";
 import type { RaftMessage } from "../messages/raft-messages";
-import { nameOf } from "../timeline/membership-events";
+import { memberNameOrId } from "../timeline/membership-events";
 import { FormerObjects } from "./former-objects";
 import { ProgressNotes } from "./progress-notes";
 import { WitnessClient } from "./witness-answers";
@@ -126,7 +126,7 @@ export class NodeWitness {
 
   /** The witness keys of the voters. A joint configuration may have two. */
   get objects(): string[] {
-    return Object.values(objectsOf(this.#membership.configuration));
+    return Object.values(pickWitnessKeys(this.#membership.configuration));
   }
 
   get leaderLostAfterMs(): number {
@@ -204,7 +204,7 @@ export class NodeWitness {
     const fault = this.#ownFailureAt(object) ?? (isMissing ? "its object is missing" : undefined);
     if (fault === undefined) return;
     this.#faultReportedAt = now;
-    const why = `${nameOf(this.#membership, memberId)} can't use the store (${fault})`;
+    const why = `${memberNameOrId(this.#membership, memberId)} can't use the store (${fault})`;
     for (const voter of incoming)
       if (voter !== memberId)
         void this.#messages.query(voter, { kind: "witness-fault", object, why }, FAULT_REPORT_MS);
@@ -255,7 +255,7 @@ export class NodeWitness {
       return {};
     }
     return await this.#stores
-      .at(query.object, (store, name, signal) => contend(store, name, query.halves, signal))
+      .useObject(query.object, (store, name, signal) => contend(store, name, query.halves, signal))
       .then(
         (contest) => ({ contest }),
         (error: unknown) => ({ failure: messageOf(error) }),

@@ -1,6 +1,6 @@
 import { messageOf, type Clock } from "@quorate/base";
 import type { ClusterIdentity } from "@quorate/lineage";
-import { objectsOf } from "@quorate/quorum";
+import { pickWitnessKeys } from "@quorate/quorum";
 import type { EntryId, RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/telemetry";
 import { splitObjectAddress, writeNote, type WitnessStores } from "@quorate/witness";
@@ -61,7 +61,7 @@ export class ProgressNotes {
   tick(former: string | undefined): void {
     const status = this.dependencies.status();
     // Until the change is finished, the former object isn't deleted, and an old disk image would read the notes there.
-    const objects = Object.values(objectsOf(status.configuration)).concat(
+    const objects = Object.values(pickWitnessKeys(status.configuration)).concat(
       status.witness?.isChangeFinished === false ? (former ?? []) : [],
     );
     for (const object of this.#attempts.keys()) if (!objects.includes(object)) this.#attempts.delete(object);
@@ -103,7 +103,7 @@ export class ProgressNotes {
     };
     const { store: address } = splitObjectAddress(object);
     const written: Promise<void> = stores
-      .at(object, (store, name, signal) => writeNote(store, name, note, signal))
+      .useObject(object, (store, name, signal) => writeNote(store, name, note, signal))
       .then(
         () => {
           if (attempt.failure !== undefined) logger.info("the witness takes writes again", { address });

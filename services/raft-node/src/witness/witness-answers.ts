@@ -95,7 +95,7 @@ export class WitnessClient {
     const { incoming, outgoing, outgoingObject } = status().configuration;
     const voters = object === outgoingObject ? outgoing : incoming;
     const outcome = await stores
-      .at(object, (store, name, signal) => this.#accessStore(store, name, { voters, half }, signal))
+      .useObject(object, (store, name, signal) => this.#accessStore(store, name, { voters, half }, signal))
       .catch((error: unknown): Outcome => ({ failure: messageOf(error) }));
     // Raft is told that a forbidden object is missing, which grants nothing. A leader then replaces it. So notes from before a rollback of
     // all disks don't forbid failovers for ever.

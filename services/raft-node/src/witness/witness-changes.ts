@@ -14,7 +14,7 @@ import {
 } from "@quorate/witness";
 import { encodeResults, refusal } from "../messages/node-answers";
 import { ownChange, type RaftMessage } from "../messages/raft-messages";
-import { nameOf } from "../timeline/membership-events";
+import { memberNameOrId } from "../timeline/membership-events";
 import type { WitnessMessages } from "./witness-messages";
 import {
   mayRemoveWitness,
@@ -200,7 +200,7 @@ export class WitnessChanges {
 
   #contender(voter: MemberId, address: string): Contender {
     const { messages, membership } = this.dependencies;
-    const name = nameOf(membership(), voter);
+    const name = memberNameOrId(membership(), voter);
     return {
       name,
       contend: async (object, halves) => {

@@ -1,6 +1,6 @@
 import { hexId } from "@quorate/base";
 import type { WitnessFacts } from "@quorate/inspection";
-import { objectsOf } from "@quorate/quorum";
+import { pickWitnessKeys } from "@quorate/quorum";
 import { isJoint, type Configuration, type RaftStatus } from "@quorate/raft";
 import type { Seen } from "./witness-answers";
 
@@ -22,7 +22,7 @@ export function computeWitnessStatus(knowledge: WitnessKnowledge): WitnessFacts 
   // A follower that lags is behind the notes for a moment, and then has a leader.
   const isBehind =
     !hasLeader &&
-    Object.values(objectsOf(configuration)).some((object) => seen(object)?.missed !== undefined);
+    Object.values(pickWitnessKeys(configuration)).some((object) => seen(object)?.missed !== undefined);
   return { ...computeState(knowledge), ...(isBehind && { isBehind }) };
 }
 

@@ -1,5 +1,5 @@
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import { eventsBelow, eventsOfKey, isBelowAny } from "@quorate/protocol";
+import { eventsBelow, keyEventsSubject, isBelowAny } from "@quorate/protocol";
 import type { Subjects } from "@quorate/wire";
 import { JsonRequestError, readJsonRequest, type JsonEncoding } from "./json-request";
 
@@ -67,7 +67,7 @@ function parseRange(payload: Uint8Array, encoding: JsonEncoding): KeyRange | und
 function subjectOf({ key, rangeEnd }: KeyRange, subjects: Subjects): string {
   if (rangeEnd !== undefined && key.at(-1) !== SLASH)
     throw new JsonRequestError("key: subjects have a wildcard only for keys below a slash, such as jobs/");
-  const subject = rangeEnd === undefined ? eventsOfKey(subjects, key) : eventsBelow(subjects, key);
+  const subject = rangeEnd === undefined ? keyEventsSubject(subjects, key) : eventsBelow(subjects, key);
   if (subject === undefined) throw new JsonRequestError("key: it is too long for a subject; use a watch");
   return subject;
 }

@@ -1,5 +1,5 @@
 import { headerOf, type InboundMessage } from "@quorate/transport";
-import { afterPrefix, textOf } from "@quorate/base";
+import { afterPrefix, decodeUtf8 } from "@quorate/base";
 import { isEmptyRange, type KeyRange, type Revision } from "@quorate/mvcc";
 import { JsonMappingError, messageFromJson, parseJson, type JsonValue } from "@quorate/protocol";
 import type { WatcherSpec } from "@quorate/watch";
@@ -62,7 +62,7 @@ export function jsonEncodingOf({ payload, headers }: InboundMessage): JsonEncodi
  */
 export function readJsonRequest(payload: Uint8Array, encoding: JsonEncoding): JsonWatchRequest {
   try {
-    return toWatchRequest(parseJson(textOf(payload)), encoding);
+    return toWatchRequest(parseJson(decodeUtf8(payload)), encoding);
   } catch (error) {
     if (error instanceof JsonRequestError) throw error;
     if (!(error instanceof JsonMappingError) && !(error instanceof SyntaxError)) throw error;

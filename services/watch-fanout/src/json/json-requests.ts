@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import { traceContextOf, type TraceContext } from "@quorate/telemetry";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import { TOO_MANY_STREAMS, type Application } from "../watch-permissions";
-import { refusalOf } from "./json-watch";
+import { refusalMessage } from "./json-watch";
 import { eventStatus, type Publishing } from "./event-status";
 import { jsonEncodingOf, JsonRequestError, readJsonRequest, type JsonWatchRequest } from "./json-request";
 
@@ -35,7 +35,7 @@ export class JsonRequests {
       this.tell(
         { kind: "json-open", request, inbox, application, trace: traceContextOf(message.headers) },
         message,
-        () => respond(refusalOf(request, TOO_MANY_STREAMS)),
+        () => respond(refusalMessage(request, TOO_MANY_STREAMS)),
       );
     } catch (error) {
       respond(JSON.stringify({ sequence: 1, canceled: true, cancel_reason: requestErrorText(error) }));

@@ -157,7 +157,7 @@ function toJsonHeader(revision: Revision, { clusterId, memberId, term }: WatchOr
 }
 
 /** Returns the only message of a watch that can't begin. */
-export function refusalOf(request: JsonWatchRequest, { code, text }: Refusal): string {
+export function refusalMessage(request: JsonWatchRequest, { code, text }: Refusal): string {
   const watch = new JsonWatch(request, WATCH_LIMITS);
   return code === GrpcCode.UNAVAILABLE ? watch.ended(text) : watch.refused(text);
 }

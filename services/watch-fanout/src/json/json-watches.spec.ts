@@ -1,4 +1,4 @@
-import { binaryString, textOf, utf8 } from "@quorate/base";
+import { binaryString, decodeUtf8, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { mvccpb } from "@quorate/protocol";
 import { WatchHub, type SourceId, type StreamId, type WatchEvent } from "@quorate/watch";
@@ -31,7 +31,7 @@ class Bench {
   readonly watches = new JsonWatches(7n as SourceId, {
     publishJson: (_inbox, payload) => {
       if (payload.length > this.maxPayload) return false;
-      this.received.push(JSON.parse(textOf(payload)) as Message);
+      this.received.push(JSON.parse(decodeUtf8(payload)) as Message);
       return true;
     },
     sendHeartbeat: ({ stream }) => void this.heartbeats.push(stream),

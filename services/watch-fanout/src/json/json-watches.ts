@@ -12,7 +12,7 @@ import { GrpcCode } from "@quorate/grpc";
 import type { RevisionTraces, WatchOrigin } from "@quorate/protocol";
 import type { Application, Refusal } from "../watch-permissions";
 import type { JsonOpenMessage } from "./json-requests";
-import { JsonWatch, refusalOf, WATCH_LIMITS } from "./json-watch";
+import { JsonWatch, refusalMessage, WATCH_LIMITS } from "./json-watch";
 import type { JsonEncoding } from "./json-request";
 
 /** Messages about JSON watches that the fan-out sends itself. */
@@ -43,7 +43,7 @@ interface ActiveWatch {
   readonly watch: JsonWatch;
   readonly inbox: string;
   readonly encoding: JsonEncoding;
-  beatAt: number;
+  lastHeartbeatAt: number;
   /** Heartbeats in a row that nobody subscribed to. */
   unheard: number;
 }
@@ -107,7 +107,7 @@ export class JsonWatches {
       watch,
       inbox,
       encoding: request.encoding,
-      beatAt: now,
+      lastHeartbeatAt: now,
       unheard: 0,
     });
     hub.open(stream, WINDOW_BYTES, true, flow);
@@ -118,7 +118,7 @@ export class JsonWatches {
 
   /** Refuses a watch. With the code UNAVAILABLE, the client should retry, maybe at another fan-out. */
   refuse({ inbox, request }: Pick<JsonOpenMessage, "inbox" | "request">, refusal: Refusal): void {
-    this.#send({ inbox, encoding: request.encoding }, refusalOf(request, refusal));
+    this.#send({ inbox, encoding: request.encoding }, refusalMessage(request, refusal));
   }
 
   /** Ends a watch whose sender may no longer read the keys. */
@@ -149,8 +149,8 @@ export class JsonWatches {
 
   tick(hub: WatchHub, now: number, origin: WatchOrigin): void {
     for (const [stream, active] of this.#watches) {
-      if (now - active.beatAt < HEARTBEAT_MS || !active.watch.isCreated) continue;
-      active.beatAt = now;
+      if (now - active.lastHeartbeatAt < HEARTBEAT_MS || !active.watch.isCreated) continue;
+      active.lastHeartbeatAt = now;
       const position = hub.position(stream);
       if (position === undefined) continue;
       this.deliver(hub, position, origin);

@@ -1,6 +1,6 @@
 import { assertNever } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import { eventMessageOf } from "@quorate/protocol";
+import { toEventMessage } from "@quorate/protocol";
 import type { Logger } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 import type { StreamId, WatchDelivery, WatcherNumber, WatchHub, WatchItem } from "@quorate/watch";
@@ -150,7 +150,7 @@ export class EventPublisher {
   }
 
   #publishEvent(event: Uint8Array): void {
-    const message = eventMessageOf(event, this.subjects, this.prefixes);
+    const message = toEventMessage(event, this.subjects, this.prefixes);
     // The key is not chosen, or too long for a subject. Clients that need it must use a watch.
     if (message === undefined) return;
     this.publish(message.subject, message.payload, message.headers);

@@ -6,7 +6,7 @@ import {
   type AuthCommand,
   type AuthState,
 } from "@quorate/auth";
-import { encodedPayload, textOf, utf8, VirtualTime } from "@quorate/base";
+import { encodedPayload, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { ClientMemory, NO_PRESSURE } from "@quorate/memory";
 import type { Revision } from "@quorate/mvcc";
 import { decodeWatchDelivery, mvccpb, parseClusterName } from "@quorate/protocol";
@@ -124,7 +124,7 @@ function start(clientMemory = new ClientMemory()) {
       tell: () => undefined,
       publishUnsplit: () => true,
       publishJson: (_inbox, payload) => {
-        const { cancel_reason: reason, ended } = JSON.parse(textOf(payload)) as Record<string, string>;
+        const { cancel_reason: reason, ended } = JSON.parse(decodeUtf8(payload)) as Record<string, string>;
         json.push(reason ?? ended ?? "message");
         return true;
       },

@@ -17,13 +17,13 @@ describe("RecentTraces", () => {
   it("tells a subscriber only the traces of its own events", () => {
     const traces = new RecentTraces();
     traces.add(new Map([2, 3, 2 ** 40 + 1].map((revision) => [revision, `of ${revision}`])));
-    expect([...traces.of([eventsAt(2, 4), eventsAt(2 ** 40 + 1)])!.keys()]).toEqual([2, 2 ** 40 + 1]);
-    expect(traces.of([eventsAt(4)])).toBeUndefined();
+    expect([...traces.forItems([eventsAt(2, 4), eventsAt(2 ** 40 + 1)])!.keys()]).toEqual([2, 2 ** 40 + 1]);
+    expect(traces.forItems([eventsAt(4)])).toBeUndefined();
   });
 
   it("forgets the oldest", () => {
     const traces = new RecentTraces();
     for (let revision = 1; revision <= TRACES_MAX + 1; revision += 1) traces.add(new Map([[revision, "t"]]));
-    expect([...traces.of([eventsAt(1, 2)])!.keys()]).toEqual([2]);
+    expect([...traces.forItems([eventsAt(1, 2)])!.keys()]).toEqual([2]);
   });
 });

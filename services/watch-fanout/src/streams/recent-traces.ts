@@ -24,7 +24,7 @@ export class RecentTraces {
   }
 
   /** Returns only the traces of these events, since a subscriber may not be allowed to know of other writes. */
-  of(items: readonly WatchItem[]): RevisionTraces | undefined {
+  forItems(items: readonly WatchItem[]): RevisionTraces | undefined {
     return this.#newest === 0 ? undefined : contained("tracing", () => this.#find(items));
   }
 

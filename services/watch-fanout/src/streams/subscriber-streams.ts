@@ -6,7 +6,7 @@ import type { Logger, TraceContext } from "@quorate/telemetry";
 import type { WatcherQuotas } from "@quorate/tokens";
 import type { Headers } from "@quorate/transport";
 import {
-  hubBytesOf,
+  estimateWatcherBytes,
   type SourceId,
   type StreamId,
   type WatchCommand,
@@ -221,11 +221,11 @@ export class SubscriberStreams {
     for (const [id, { application }] of this.#streams) {
       const position = application === undefined ? hub.position(id) : undefined;
       if (position !== undefined) this.dependencies.guard(id, () => this.deliver(hub, position));
-      if (application !== undefined && permissions.refusalOfOpen(application, hub.rangesOf(id)) !== undefined)
+      if (application !== undefined && permissions.checkOpenWatch(application, hub.rangesOf(id)) !== undefined)
         this.close(id);
     }
     for (const [id, application] of this.#json.applications()) {
-      const refusal = permissions.refusalOfOpen(application, hub.rangesOf(id));
+      const refusal = permissions.checkOpenWatch(application, hub.rangesOf(id));
       if (refusal !== undefined) this.#json.cancel(hub, id, refusal);
     }
   }
@@ -301,12 +301,12 @@ export class SubscriberStreams {
   deliver(hub: WatchHub, delivery: WatchDelivery): void {
     const origin = this.#origin;
     if (this.#json.has(delivery.stream))
-      return this.#json.deliver(hub, delivery, origin, this.#traces.of(delivery.items));
+      return this.#json.deliver(hub, delivery, origin, this.#traces.forItems(delivery.items));
     const stream = this.#streams.get(delivery.stream);
     if (stream === undefined) return;
     const { source } = this.options;
     // etcd's events have no place for a trace, so gateways get none.
-    const traces = stream.application && this.#traces.of(delivery.items);
+    const traces = stream.application && this.#traces.forItems(delivery.items);
     const message = packDelivery({ kind: "delivery", source, origin, delivery, traces });
     const { publish, publishUnsplit, logger } = this.dependencies;
     if (!stream.needsSingleMessage) return publish(stream.deliver, message);
@@ -435,7 +435,7 @@ export class SubscriberStreams {
     this.#afterLeader(id, ranges, (revision) => {
       // The subscriber repeats its commands until they are confirmed. A watcher must count for the quota only once.
       if (this.#streams.get(id) !== stream || stream.isAdmitting === true) return;
-      const executedCount = this.dependencies.hub()?.commandsOf(id) ?? 0;
+      const executedCount = this.dependencies.hub()?.commandCountOf(id) ?? 0;
       const newRanges = createdRanges(commands.slice(Math.max(0, executedCount + 1 - first)));
       if (newRanges.length === 0) return this.#execute(request, revision);
       stream.isAdmitting = true;
@@ -458,7 +458,7 @@ export class SubscriberStreams {
   ): void {
     const { permissions, quotas, guard, tell } = this.dependencies;
     const refusal = (): Refusal | undefined =>
-      permissions.refusalOfNew(application, ranges) ??
+      permissions.checkNewWatch(application, ranges) ??
       this.#checkMemory(permissions.flowOf(application, reply), ranges);
     const forbidden = refusal();
     const user =
@@ -477,7 +477,7 @@ export class SubscriberStreams {
   }
 
   #checkMemory(flow: FlowKey, ranges: readonly KeyRange[]): Refusal | undefined {
-    const text = this.dependencies.clientMemory?.refusalOf(flow, totalWatcherBytes(ranges));
+    const text = this.dependencies.clientMemory?.findRefusal(flow, totalWatcherBytes(ranges));
     return text === undefined
       ? undefined
       : { code: GrpcCode.RESOURCE_EXHAUSTED, text, name: "too-many-streams" };
@@ -506,7 +506,7 @@ export class SubscriberStreams {
     this.#afterLeader(id, [], () => {
       const hub = this.dependencies.hub();
       if (hub === undefined || this.#streams.get(id) !== stream) return;
-      if (this.dependencies.permissions.refusalOfNew(application, hub.rangesOf(id)) !== undefined)
+      if (this.dependencies.permissions.checkNewWatch(application, hub.rangesOf(id)) !== undefined)
         this.close(id);
       else stream.application = { ...application, service: stream.application?.service };
     });
@@ -523,7 +523,7 @@ export class SubscriberStreams {
 }
 
 function totalWatcherBytes(ranges: readonly KeyRange[]): number {
-  return ranges.reduce((sum, range) => sum + hubBytesOf(range), 0);
+  return ranges.reduce((sum, range) => sum + estimateWatcherBytes(range), 0);
 }
 
 function createdRanges(commands: readonly WatchCommand[]): readonly KeyRange[] {

@@ -2,7 +2,7 @@ import {
   apiResourceOf,
   builtInKindOf,
   describeObject,
-  objectOf,
+  decodeObject,
   parseRegistryKey,
   storedResourceOf,
   textAt,
@@ -143,7 +143,7 @@ interface Resource {
         const path = pathOf(apiVersion, name, namespace, "filled");
         const [json, protobuf] = await Promise.all([getJson(path), plane.getProtobuf(0, path)]);
         await store.deleteRange({ key });
-        decoded[`${apiVersion} ${kind}`] = objectOf(protobuf);
+        decoded[`${apiVersion} ${kind}`] = decodeObject(protobuf);
         served[`${apiVersion} ${kind}`] = json;
       }
     }

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 
 import { eventually } from "../../../harness/eventually";
 import { KubeadmMembers } from "../../../harness/kubeadm-members";
-import { gainsOfOutsider, listenersOf } from "../../../harness/listeners";
+import { probeWithoutCredentials, listenersOf } from "../../../harness/listeners";
 import { ControlPlane, missingPrograms, type ApiServerResponse } from "./control-plane";
 import { NodeLeases } from "./node-leases";
 
@@ -94,7 +94,7 @@ interface List {
     ]);
     const listeners = cluster.members.flatMap(({ process }) => listenersOf(process.pid!));
     expect(listeners.filter(({ kind }) => kind !== "tcp")).toEqual([]);
-    const gains = await gainsOfOutsider(
+    const gains = await probeWithoutCredentials(
       listeners.map(({ address }) => address),
       secret,
     );

@@ -8,7 +8,7 @@ import { connect } from "nats";
 import { endpointSettings } from "../../../../services/quorate/src/endpoints/endpoint-settings";
 import { GrpcConnection } from "../../../../libs/grpc/src/client-connection";
 import { dialPeer } from "../../../../libs/broker/src/peers/dial-peer";
-import { peerDialerOf } from "../../../../libs/broker/src/peers/peer-tls";
+import { createPeerDialer } from "../../../../libs/broker/src/peers/peer-tls";
 import { HOST, type FileTexts } from "./setups";
 
 /** Lets the test's own side use any key and signature. */
@@ -24,7 +24,7 @@ type Client = (port: number, files: ClientPaths, ended: AbortSignal) => Promise<
 /** The client library, commands, services and the takeover all reach brokers with `brokerAccess`. */
 export const OUTGOING = {
   "relay to a member": (port, { cert, key, ca, crl }) => {
-    const tls = peerDialerOf({
+    const tls = createPeerDialer({
       listenPeerUrls: [],
       peerCertFile: cert,
       peerKeyFile: key,

@@ -43,7 +43,7 @@ export interface SearchDepth<Operation, State> {
 interface CallNode<Operation> {
   readonly kind: "call";
   readonly entry: SearchEntry<Operation>;
-  readonly at: number;
+  readonly entryIndex: number;
   /** Its position among all calls and returns. */
   readonly position: number;
   readonly partner: ReturnNode<Operation>;
@@ -72,7 +72,7 @@ type Node<Operation> = CallNode<Operation> | ReturnNode<Operation> | EndNode<Ope
 interface UnknownGroup<Operation> {
   readonly members: readonly {
     readonly entry: SearchEntry<Operation>;
-    readonly at: number;
+    readonly entryIndex: number;
     readonly position: number;
   }[];
   used: number;
@@ -174,10 +174,10 @@ export class HistorySearch<Operation, State> {
     for (; node.kind === "call"; node = node.next) {
       const { operation } = node.entry;
       const state = this.model.step(this.#state, operation);
-      if (state === undefined || !this.#isNew(node.at, state)) continue;
+      if (state === undefined || !this.#isNew(node.entryIndex, state)) continue;
       this.#stack.push({ kind: "answered", node, state: this.#state });
       lift(node);
-      this.#linearize(node.at, state);
+      this.#linearize(node.entryIndex, state);
       this.#pendingCount -= 1;
       return true;
     }
@@ -188,11 +188,11 @@ export class HistorySearch<Operation, State> {
       if (first === undefined || first.position > node.position) continue;
       const state = this.model.step(this.#state, first.entry.operation);
       // An operation without an effect here can just as well be left out.
-      if (state === undefined || this.model.equal(state, this.#state) || !this.#isNew(first.at, state))
+      if (state === undefined || this.model.equal(state, this.#state) || !this.#isNew(first.entryIndex, state))
         continue;
       this.#stack.push({ kind: "unknown", group, node, state: this.#state });
       this.#groups[group]!.used += 1;
-      this.#linearize(first.at, state);
+      this.#linearize(first.entryIndex, state);
       return true;
     }
     this.#recordDepth(node.entry.operation);
@@ -206,13 +206,13 @@ export class HistorySearch<Operation, State> {
     this.#state = frame.state;
     if (frame.kind === "answered") {
       unlift(frame.node);
-      this.#flip(frame.node.at);
+      this.#flip(frame.node.entryIndex);
       this.#pendingCount += 1;
       return { node: frame.node.next, group: 0 };
     }
     const group = this.#groups[frame.group]!;
     group.used -= 1;
-    this.#flip(group.members[group.used]!.at);
+    this.#flip(group.members[group.used]!.entryIndex);
     return { node: frame.node, group: frame.group + 1 };
   }
 
@@ -274,12 +274,12 @@ function buildTimeline<Operation>(entries: readonly SearchEntry<Operation>[]): {
   moments.forEach(({ entry, at, isCall }, position) => {
     if (entry.returnedAt === undefined) {
       const group = groups.get(entry.sameAs) ?? [];
-      group.push({ entry, at, position });
+      group.push({ entry, entryIndex: at, position });
       groups.set(entry.sameAs, group);
     } else if (isCall) {
       const partner = { kind: "return", entry, position: returnPositions.get(at)! } as ReturnNode<Operation>;
       returns.set(at, partner);
-      append(end, { kind: "call", entry, at, position, partner } as CallNode<Operation>);
+      append(end, { kind: "call", entry, entryIndex: at, position, partner } as CallNode<Operation>);
     } else {
       append(end, returns.get(at)!);
     }

@@ -13,7 +13,7 @@ export function partitions(operations: readonly Operation[]): readonly (readonly
     firstNames.set(operation, names[0]!);
     for (const name of names) groups.join(names[0]!, name);
   }
-  return [...Map.groupBy(operations, (operation) => groups.of(firstNames.get(operation)!)).values()];
+  return [...Map.groupBy(operations, (operation) => groups.find(firstNames.get(operation)!)).values()];
 }
 
 function spansOf(request: Operation["request"]): readonly KeySpan[] {
@@ -36,7 +36,7 @@ function touchedObjects({ request }: Operation, keys: ReadonlySet<string>): stri
 class UnionFind {
   readonly #parents = new Map<string, string>();
 
-  of(name: string): string {
+  find(name: string): string {
     let root = name;
     for (let parent = this.#parents.get(root); parent !== undefined; parent = this.#parents.get(root))
       root = parent;
@@ -50,8 +50,8 @@ class UnionFind {
   }
 
   join(a: string, b: string): void {
-    const from = this.of(a);
-    const to = this.of(b);
+    const from = this.find(a);
+    const to = this.find(b);
     if (from !== to) this.#parents.set(from, to);
   }
 }

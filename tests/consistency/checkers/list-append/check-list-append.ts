@@ -39,7 +39,7 @@ export function checkListAppend(operations: readonly Operation[]): ListAppendSta
 
 const SHOWN_MAX = 10;
 
-function describeCycle({ of, dependencies }: Cycle): string {
+function describeCycle({ cycleClass: of, dependencies }: Cycle): string {
   const steps = dependencies.flatMap(({ from, kind, because }) => [
     `  ${from.name}: ${operationText(from.operation)}`,
     `    --${kind}--> ${because}`,

@@ -31,7 +31,7 @@ export const CYCLE_CLASSES: readonly CycleClass[] = [
 const ALL_KINDS = [...new Set(CYCLE_CLASSES.flatMap(({ kinds }) => kinds))];
 
 export interface Cycle {
-  readonly of: CycleClass;
+  readonly cycleClass: CycleClass;
   /** Each starts at the end of the one before; the last one ends at the start of the first. */
   readonly dependencies: readonly Dependency[];
 }
@@ -43,7 +43,7 @@ export function findCycle(graph: DependencyGraph): Cycle | undefined {
   for (const cycleClass of CYCLE_CLASSES) {
     const dependencies =
       cycleClass.oneOf === undefined ? shortestCycle(graph, cycleClass.kinds) : shortestCycleWithOne(graph, cycleClass.kinds, cycleClass.oneOf);
-    if (dependencies !== undefined) return { of: cycleClass, dependencies };
+    if (dependencies !== undefined) return { cycleClass, dependencies };
   }
   return undefined;
 }
@@ -122,21 +122,21 @@ function components(graph: DependencyGraph, kinds: readonly DependencyKind[]): S
   const open: ListTransaction[] = [];
   const isOpen = new Set<ListTransaction>();
   const result: Set<ListTransaction>[] = [];
-  const enter = (node: ListTransaction): { one: ListTransaction; at: number } => {
+  const enter = (node: ListTransaction): { one: ListTransaction; nextEdge: number } => {
     index.set(node, index.size);
     low.set(node, index.get(node)!);
     open.push(node);
     isOpen.add(node);
-    return { one: node, at: 0 };
+    return { one: node, nextEdge: 0 };
   };
   for (const root of graph.keys()) {
     if (index.has(root)) continue;
     const path = [enter(root)];
     for (let top = path.at(-1); top !== undefined; top = path.at(-1)) {
       const { one } = top;
-      const dependency = graph.get(one)![top.at];
+      const dependency = graph.get(one)![top.nextEdge];
       if (dependency !== undefined) {
-        top.at += 1;
+        top.nextEdge += 1;
         if (!kinds.includes(dependency.kind)) continue;
         if (!index.has(dependency.to)) path.push(enter(dependency.to));
         else if (isOpen.has(dependency.to)) low.set(one, Math.min(low.get(one)!, index.get(dependency.to)!));

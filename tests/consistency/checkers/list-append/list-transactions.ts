@@ -28,7 +28,7 @@ export function listText(elements: readonly string[]): string {
   return elements.join(",");
 }
 
-export function elementsOf(text: string): readonly string[] {
+export function parseList(text: string): readonly string[] {
   return text === "" ? [] : text.split(",");
 }
 
@@ -53,7 +53,7 @@ export function listTransactions(operations: readonly Operation[]): ListTransact
       return result.kvs.map(({ key, value, modRevision }) => ({
         key,
         modRevision,
-        elements: elementsOf(value),
+        elements: parseList(value),
       }));
     });
     const steps = executed.map(([step]) => step);
@@ -66,7 +66,7 @@ export function listTransactions(operations: readonly Operation[]): ListTransact
 function writesOf(steps: readonly TxnStep[], modRevision: number): ListTransaction["writes"] {
   return steps.flatMap((step) => {
     if (step.kind !== "put") return [];
-    const elements = elementsOf(step.value);
+    const elements = parseList(step.value);
     const author = authorOf(elements.at(-1) ?? "");
     const from = elements.findLastIndex((element) => authorOf(element) !== author) + 1;
     return [{ key: step.key, modRevision, elements, appended: elements.slice(from) }];

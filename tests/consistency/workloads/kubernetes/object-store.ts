@@ -42,7 +42,7 @@ export class ObjectStore {
 
   async get(key: string): Promise<StoredObject | undefined> {
     const { kvs } = await this.#client.range({ key: Buffer.from(key), limit: 1 });
-    return kvs.map(objectOf)[0];
+    return kvs.map(toStoredObject)[0];
   }
 
   /** Creates an object. @returns The revision; `undefined` if the object exists. */
@@ -76,7 +76,7 @@ export class ObjectStore {
       limit,
       revision: continued?.revision ?? 0,
     });
-    const objects = response.kvs.map(objectOf);
+    const objects = response.kvs.map(toStoredObject);
     const remaining = Number(response.count) - objects.length;
     // Older API servers use one of the two fields, newer ones the other.
     if (response.more !== remaining > 0) throw new Error("More to come and the count contradict each other");
@@ -130,12 +130,12 @@ export class ObjectStore {
       failure: [{ requestRange: { key: Buffer.from(key) } }],
     });
     const [first] = response.responses;
-    if (!response.succeeded) return { done: false, current: first?.responseRange?.kvs?.map(objectOf)[0] };
+    if (!response.succeeded) return { done: false, current: first?.responseRange?.kvs?.map(toStoredObject)[0] };
     return { done: true, revision: revisionOf(first?.responsePut ?? first?.responseDeleteRange) };
   }
 }
 
-export function objectOf(kv: mvccpb.KeyValue.$Properties): StoredObject {
+export function toStoredObject(kv: mvccpb.KeyValue.$Properties): StoredObject {
   return {
     key: Buffer.from(kv.key ?? []).toString(),
     value: Buffer.from(kv.value ?? []).toString(),

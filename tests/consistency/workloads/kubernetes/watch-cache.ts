@@ -1,7 +1,7 @@
 import { etcdserverpb, mvccpb } from "@quorate/protocol";
 import { EtcdWatch } from "../../../harness/etcd-watch";
 import { eventually } from "../../../harness/eventually";
-import { objectOf, prefixEnd, type ObjectStore, type StoredObject } from "./object-store";
+import { toStoredObject, prefixEnd, type ObjectStore, type StoredObject } from "./object-store";
 
 /** A change from a watch. */
 export interface Change {
@@ -105,7 +105,7 @@ export class WatchCache {
 
   #apply(event: mvccpb.Event.$Properties): void {
     const { kv, prevKv } = event;
-    const object = objectOf(kv ?? {});
+    const object = toStoredObject(kv ?? {});
     const { key, version: revision } = object;
     const isPut = event.type !== mvccpb.Event.EventType.DELETE;
     const isCreate = isPut && Number(kv?.createRevision) === revision;

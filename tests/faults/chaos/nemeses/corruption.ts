@@ -7,8 +7,8 @@ import { randomPick } from "@quorate/base";
 import { corruptData, type Corruption } from "../../../e2e/corruption/disk-corruption";
 import { run } from "../../../harness/child-process";
 import { eventually } from "../../../harness/eventually";
-import { leaderOf, memberAt } from "../../../harness/member-states";
-import { takeForDurable } from "../../../harness/power-loss";
+import { leaderOf, waitForAppliedIndex } from "../../../harness/member-states";
+import { markAllDurable } from "../../../harness/power-loss";
 import { nodeExecutable, serviceMain } from "../../../harness/repository";
 import { victims, type Nemesis, type Scene } from "../nemesis";
 
@@ -61,7 +61,7 @@ function corruptFiles(corrupt: Corruption, memberDir: string): boolean {
   try {
     corrupt(memberDir);
     // The corruption is on the disk itself, so a power loss doesn't undo it.
-    takeForDurable(memberDir);
+    markAllDurable(memberDir);
     return true;
   } catch (error) {
     if ((error as Error).message.startsWith("There is no file")) return false;
@@ -79,11 +79,11 @@ export async function recovered({ cluster }: Scene, name: string): Promise<void>
         await run(nodeExecutable, [serviceMain("quorate"), "member", "recover", "--data-dir", memberDir], {
           timeoutMs: HEALED_WITHIN_MS,
         });
-      takeForDurable(memberDir);
+      markAllDurable(memberDir);
       await cluster.tell("start", name);
     }
     const leader = await leaderOf(cluster, STATUS_TIMEOUT_MS);
-    const { appliedIndex } = await memberAt(cluster, leader, 0, STATUS_TIMEOUT_MS);
-    return memberAt(cluster, name, appliedIndex, STATUS_TIMEOUT_MS);
+    const { appliedIndex } = await waitForAppliedIndex(cluster, leader, 0, STATUS_TIMEOUT_MS);
+    return waitForAppliedIndex(cluster, name, appliedIndex, STATUS_TIMEOUT_MS);
   });
 }

@@ -1,7 +1,7 @@
 import { randomPick } from "@quorate/base";
 
 import { eventually } from "../../../harness/eventually";
-import { leaderOf, memberAt } from "../../../harness/member-states";
+import { leaderOf, waitForAppliedIndex } from "../../../harness/member-states";
 import { crashWithPowerLoss } from "./disk";
 import { shuffled, someLeader, type Nemesis, type Scene } from "../nemesis";
 
@@ -68,7 +68,7 @@ export function blackholeUntilSnapshot(context: Scene): Nemesis {
       if (leader !== undefined) await waitForEntries(context, leader, ENTRIES_MISSED);
       for (const link of cluster.linksOf(name)) link.heal();
       await eventually(`${name} to be alive`, { withinMs: SNAPSHOT_WITHIN_MS }, async () =>
-        memberAt(cluster, name, 0, 1000),
+        waitForAppliedIndex(cluster, name, 0, 1000),
       );
     },
   };
@@ -77,8 +77,8 @@ export function blackholeUntilSnapshot(context: Scene): Nemesis {
 /** Lets clients write for a while. Writes may fail if other faults are active. */
 async function waitForEntries({ cluster }: Scene, leader: string, count: number): Promise<void> {
   try {
-    const { appliedIndex } = await memberAt(cluster, leader, 0, STEP_MS);
-    await memberAt(cluster, leader, appliedIndex + count, STEP_MS);
+    const { appliedIndex } = await waitForAppliedIndex(cluster, leader, 0, STEP_MS);
+    await waitForAppliedIndex(cluster, leader, appliedIndex + count, STEP_MS);
   } catch {
     // The rest of the sequence is still worth running.
   }

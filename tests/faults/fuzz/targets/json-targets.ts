@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import {
   DecodeError,
   JsonMappingError,
@@ -43,7 +43,7 @@ function asJson(value: JsonValue): string {
 function fromJson(type: string): FuzzTarget {
   return fuzzTarget({
     name: `json-${type.slice(type.indexOf(".") + 1)}`,
-    decode: (input) => messageFromJson(type, parseJson(textOf(input))),
+    decode: (input) => messageFromJson(type, parseJson(decodeUtf8(input))),
     declares: [SyntaxError, JsonMappingError],
     // The value is written in its normal form, which must read as the same value.
     encode: (message) => utf8(asJson(messageToJson(type, message))),
@@ -66,7 +66,7 @@ export const jsonTargets: readonly FuzzTarget[] = [
   fuzzTarget({
     name: "json-text",
     decode: (input) => {
-      const value = parseJson(textOf(input));
+      const value = parseJson(decodeUtf8(input));
       exactText(value); // code that walks over the value must not run out of stack
       return value;
     },

@@ -1,4 +1,4 @@
-import { eventMessageOf } from "@quorate/protocol";
+import { toEventMessage } from "@quorate/protocol";
 import * as protocol from "@quorate/protocol";
 import * as wire from "@quorate/wire";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
@@ -37,5 +37,5 @@ export const requestsTargets: readonly FuzzTarget[] = [
   request("etcdserverpb.WatchRequest", wire.decodeWatchRequest),
   request("quorate.api.v1.BatchRequest", protocol.decodeBatchRequest, protocol.encodeBatchRequest),
   request("quorate.api.v1.BatchResponse", protocol.decodeBatchResponse, protocol.encodeBatchResponse),
-  request("mvccpb.Event", (bytes) => eventMessageOf(bytes, subjects)),
+  request("mvccpb.Event", (bytes) => toEventMessage(bytes, subjects)),
 ];

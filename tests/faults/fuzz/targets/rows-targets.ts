@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { BackupCorruptError, BackupFormatError, backupId, decodeManifest } from "@quorate/backup";
-import { concatBytes, crc32, crc32c, InvariantError, textOf, utf8, writeUint32 } from "@quorate/base";
+import { concatBytes, crc32, crc32c, InvariantError, decodeUtf8, utf8, writeUint32 } from "@quorate/base";
 import { CorruptDatabaseError, decodeLeaseRow, encodeLeaseRow } from "@quorate/etcd-data";
 import { readRows, writtenDatabase } from "../../../../libs/etcd-data/testing/written-database";
 import { EventFormatError, type Event, type LeaseId, type Revision } from "@quorate/mvcc";
@@ -10,11 +10,11 @@ import { ByteWriter } from "../../../../libs/mvcc/src/rows/byte-writer";
 import { decodeEventRow, encodeEvent, eventRow, eventRowKey } from "../../../../libs/mvcc/src/rows/event-row";
 import {
   historyKey,
-  modOfHistoryKey,
+  modRevisionOfHistoryKey,
   prefixOfHistoryKey,
   userKeyOfPrefix,
 } from "../../../../libs/mvcc/src/rows/history-row";
-import { recordOf } from "../../../../libs/state-machine/src/lease-rows";
+import { decodeRecord } from "../../../../libs/state-machine/src/lease-rows";
 import {
   decodeMembership,
   encodeMembership,
@@ -123,8 +123,8 @@ const backup = backupId("incremental", 1_769_860_800_000, 12, "00c0ffee");
 function decodeSealedManifest(input: Uint8Array): unknown {
   const body = input.subarray(1);
   if (((input[0] ?? 0) & 1) === 0) return decodeManifest(backup, body, undefined);
-  const hash = createHash("sha256").update(textOf(body)).digest("hex");
-  return decodeManifest(backup, utf8(`${textOf(body)}\nsha256 ${hash}\n`), undefined);
+  const hash = createHash("sha256").update(decodeUtf8(body)).digest("hex");
+  return decodeManifest(backup, utf8(`${decodeUtf8(body)}\nsha256 ${hash}\n`), undefined);
 }
 
 function manifestBody(): Uint8Array {
@@ -155,18 +155,18 @@ function manifestBody(): Uint8Array {
  * invariant.
  */
 export const rowsTargets: readonly FuzzTarget[] = [
-  logRow("log-entry", log.entryKey(5), log.entryOf, log.entryRow, [
+  logRow("log-entry", log.entryKey(5), log.decodeEntryRow, log.entryRow, [
     { index: 5 as LogIndex, term: 2 as Term, type: "command", chain: 77, data: utf8("data") },
     { index: 5 as LogIndex, term: 2 as Term, type: "empty", chain: 0, data: new Uint8Array(0) },
   ]),
-  logRow("log-hard-state", log.META_KEYS.hardState, log.hardStateOf, log.hardStateRow, [
+  logRow("log-hard-state", log.META_KEYS.hardState, log.decodeHardStateRow, log.hardStateRow, [
     { term: 2 as Term, vote: 3n as MemberId, commit: 9 as LogIndex },
     { term: 2 as Term, vote: undefined, commit: 9 as LogIndex },
   ]),
-  logRow("log-configuration", log.META_KEYS.configuration, log.configurationOf, log.configurationRow, [
+  logRow("log-configuration", log.META_KEYS.configuration, log.decodeConfigurationRow, log.configurationRow, [
     configuration,
   ]),
-  logRow("log-compacted", log.META_KEYS.compacted, (key, row) => log.numbersOf(key, row, 3), log.numbersRow, [
+  logRow("log-compacted", log.META_KEYS.compacted, (key, row) => log.decodeNumbersRow(key, row, 3), log.numbersRow, [
     [1, 2, 3],
   ]),
   {
@@ -174,7 +174,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
     ...logRow(
       "log-identity",
       log.META_KEYS.identity,
-      log.identityOf,
+      log.decodeIdentityRow,
       (key, read) => log.identityRow(key, read.identity, read.format),
       [{ format: log.LOG_FORMAT, identity }],
     ),
@@ -200,7 +200,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
     decode: (input) => historyKey(input, 7 as Revision),
     declares: [],
     encode: (row) =>
-      modOfHistoryKey(row) === 7 ? userKeyOfPrefix(prefixOfHistoryKey(row)) : new Uint8Array(0),
+      modRevisionOfHistoryKey(row) === 7 ? userKeyOfPrefix(prefixOfHistoryKey(row)) : new Uint8Array(0),
     seeds: () => [utf8("a\0b"), Uint8Array.of(0, 0xff, 0, 1)],
     dictionary: [Uint8Array.of(0, 0xff), Uint8Array.of(0, 1)],
   }),
@@ -215,7 +215,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
   }),
   fuzzTarget({
     name: "lease-record",
-    decode: (input) => recordOf(1n as LeaseId, input),
+    decode: (input) => decodeRecord(1n as LeaseId, input),
     declares: [InvariantError],
     seeds: () => [new Uint8Array(24)],
   }),
@@ -240,7 +240,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
   fuzzTarget({
     name: "fence-mark",
     decode: (input) => {
-      const mark = parseFenceMarker(textOf(input));
+      const mark = parseFenceMarker(decodeUtf8(input));
       // An operator relies on this file. It must not look better than it is.
       if (explainFence("data", mark).includes("undefined")) throw new Error("It tells half of a mark");
       if (mark.part !== "state" && mark.part !== "log")
@@ -271,7 +271,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
   }),
   fuzzTarget({
     name: "export-line",
-    decode: (input) => (((input[0] ?? 0) & 1) === 0 ? decodeHeader : decodeLine)(textOf(input.subarray(1))),
+    decode: (input) => (((input[0] ?? 0) & 1) === 0 ? decodeHeader : decodeLine)(decodeUtf8(input.subarray(1))),
     declares: [SyntaxError, ZodError],
     seeds: () => {
       const fields = { createRevision: 2, modRevision: 5, version: 3 };

@@ -1,4 +1,4 @@
-import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { ClusterNameError, EVENT_SUBJECT_CHARACTERS_MAX, parseClusterName } from "@quorate/protocol";
 import { traceIdsOf } from "@quorate/telemetry";
 import {
@@ -24,7 +24,7 @@ function reassembled(input: Uint8Array): unknown {
     { clock: new VirtualTime() },
   );
   try {
-    const whole = textOf(input)
+    const whole = decodeUtf8(input)
       .split("\n")
       .slice(0, 64)
       .map((line) => {
@@ -51,7 +51,7 @@ const subjects = new Subjects(parseClusterName("dev"));
 export const transportTargets: readonly FuzzTarget[] = [
   fuzzTarget({
     name: "fragment-header",
-    decode: (input) => decodeFragment(textOf(input)),
+    decode: (input) => decodeFragment(decodeUtf8(input)),
     declares: [],
     encode: (fragment) => (fragment === undefined ? undefined : utf8(encodeFragment(fragment))),
     seeds: () => [utf8(encodeFragment(FRAGMENT)), utf8(encodeFragment({ ...FRAGMENT, offered: true }))],
@@ -81,7 +81,7 @@ export const transportTargets: readonly FuzzTarget[] = [
   fuzzTarget({
     name: "nats-subjects",
     decode: (input) => {
-      const [subject = "", pattern = ""] = textOf(input).split("|", 2);
+      const [subject = "", pattern = ""] = decodeUtf8(input).split("|", 2);
       return {
         sender: senderOf(subject),
         matches: subjectMatches(pattern, subject),
@@ -112,7 +112,7 @@ export const transportTargets: readonly FuzzTarget[] = [
   }),
   fuzzTarget({
     name: "trace-context",
-    decode: (input) => traceIdsOf(textOf(input)),
+    decode: (input) => traceIdsOf(decodeUtf8(input)),
     declares: [],
     seeds: () => [
       utf8(`00-${"ab".repeat(16)}-${"cd".repeat(8)}-01`),
@@ -121,7 +121,7 @@ export const transportTargets: readonly FuzzTarget[] = [
   }),
   fuzzTarget({
     name: "cluster-name",
-    decode: (input) => parseClusterName(textOf(input)),
+    decode: (input) => parseClusterName(decodeUtf8(input)),
     declares: [ClusterNameError],
     encode: utf8,
     seeds: () => [utf8("dev"), utf8("A_b-9")],

@@ -4,7 +4,7 @@ import Ajv from "ajv";
 import { parseAgentOptions } from "@quorate/backup-agent";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
 import { parseInitialCluster, type InitialMember } from "@quorate/member-folder";
-import { storeOptionsOf } from "@quorate/raft-node";
+import { parseStoreOptions } from "@quorate/raft-node";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
 
 import {
@@ -149,7 +149,7 @@ describe("the values of the chart", () => {
     [{ "auto-compaction-mode": "revision", "auto-compaction-retention": "7" }, "revision"],
   ])("give the mode space unless they say how to compact: %j", async (settings, expected) => {
     const [first] = await optionsOfPods({ ...PLAIN, members: { settings } });
-    expect(storeOptionsOf(first!.options).autoCompaction?.mode).toBe(expected);
+    expect(parseStoreOptions(first!.options).autoCompaction?.mode).toBe(expected);
   });
 
   it.each([

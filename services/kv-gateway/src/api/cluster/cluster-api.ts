@@ -38,18 +38,18 @@ export class ClusterApi {
       (member) => member !== homeMember,
     );
     const candidates = homeMember === undefined ? others : [homeMember, ...others];
-    this.#queryNextCandidate({ candidates, at: 0, deadline, linearizable }, done);
+    this.#queryNextCandidate({ candidates, attempt: 0, deadline, linearizable }, done);
     return undefined;
   };
 
   #queryNextCandidate(search: MemberSearch, done: (outcome: CallOutcome) => void): void {
     const remainingMs = search.deadline - this.clock.now();
-    const member = search.candidates[search.at % Math.max(1, search.candidates.length)];
+    const member = search.candidates[search.attempt % Math.max(1, search.candidates.length)];
     if (remainingMs <= 0 || member === undefined) return fail(done, "timeout");
     const timeoutMs = Math.max(1, Math.min(remainingMs, NODE_TIMEOUT_MS));
     // Pause before the next round, so that immediate refusals don't cause a busy loop.
-    const next = { ...search, at: search.at + 1 };
-    const pauseMs = next.at % search.candidates.length === 0 ? Math.min(200, remainingMs) : 0;
+    const next = { ...search, attempt: search.attempt + 1 };
+    const pauseMs = next.attempt % search.candidates.length === 0 ? Math.min(200, remainingMs) : 0;
     const tryNext = (): void => void this.clock.setTimer(pauseMs, () => this.#queryNextCandidate(next, done));
     const queryStatus = (): void =>
       this.queries.status(member, timeoutMs, (status) => {
@@ -70,7 +70,7 @@ export class ClusterApi {
 
 interface MemberSearch {
   readonly candidates: readonly MemberId[];
-  readonly at: number;
+  readonly attempt: number;
   readonly deadline: number;
   readonly linearizable: boolean;
 }

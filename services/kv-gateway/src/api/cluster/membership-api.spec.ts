@@ -1,11 +1,11 @@
-import { copyOf, VirtualTime } from "@quorate/base";
+import { copyBytes, VirtualTime } from "@quorate/base";
 import { etcdserverpb, messageToJson } from "@quorate/protocol";
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import { encodeMembershipResult, type NodeResponse } from "@quorate/wire";
 import type { MemberId, Term } from "../../routing/leader-view";
 import type { CallOutcome } from "../../call/routed-call";
 import type { GatewayOptions } from "../../gateway";
-import { statusOf } from "../../call/request-failure";
+import { toClientStatus } from "../../call/request-failure";
 import { memberId } from "../../../testing/bench";
 import { refuse, type ScriptedNode } from "../../../testing/scripted-node";
 import { GENERATED_ID_BASE, testGateway, type TestGateway } from "../../../testing/test-gateway";
@@ -74,7 +74,7 @@ describe("MembershipApi", () => {
   function start(method: Method, bytes: Uint8Array = REQUESTS[method]): (CallOutcome | undefined)[] {
     const seen: CallOutcome[] = [];
     parts.gateway.membership[method](bytes, CONTEXT, (outcome) => {
-      seen.push(outcome.kind === "ok" ? { kind: "ok", bytes: copyOf(outcome.bytes) } : outcome);
+      seen.push(outcome.kind === "ok" ? { kind: "ok", bytes: copyBytes(outcome.bytes) } : outcome);
     });
     return seen;
   }
@@ -147,7 +147,7 @@ describe("MembershipApi", () => {
     const outcome = call("memberRemove", 100);
     expect(outcome).toMatchObject({ failure: { code: "member-not-found", unknownOutcome: false } });
     if (outcome?.kind !== "failed") throw new Error("carried out");
-    expect(statusOf(outcome.failure)).toEqual({ code: 5, message: "etcdserver: member not found" });
+    expect(toClientStatus(outcome.failure)).toEqual({ code: 5, message: "etcdserver: member not found" });
   });
 
   it("sends the change to the next leader if the first one was deposed", () => {

@@ -97,7 +97,7 @@ export class MembershipApi {
   readonly moveLeader: ApiMethod = (bytes, context, done) => {
     const { homeMember } = this.directory;
     const limits = this.#requestLimits(context);
-    const homeOnlyLimits = homeMember === undefined ? limits : { ...limits, onlyAt: homeMember };
+    const homeOnlyLimits = homeMember === undefined ? limits : { ...limits, requiredLeader: homeMember };
     return this.#moveLeader(bytes, homeOnlyLimits, context, done);
   };
 

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, textOf, type Clock } from "@quorate/base";
+import { EMPTY_BYTES, decodeUtf8, type Clock } from "@quorate/base";
 import { decodeMessage, quorate } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
@@ -38,7 +38,7 @@ export class WitnessApi {
       (outcome) => {
         if (outcome.kind === "failed") return done(outcome);
         done(
-          outcome.bytes.length === 0 ? { kind: "ok", bytes: EMPTY_BYTES } : refused(textOf(outcome.bytes)),
+          outcome.bytes.length === 0 ? { kind: "ok", bytes: EMPTY_BYTES } : refused(decodeUtf8(outcome.bytes)),
         );
       },
     );

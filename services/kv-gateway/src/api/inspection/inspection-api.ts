@@ -1,4 +1,4 @@
-import { afterPrefix, copyOf, textOf, type Clock, messageOf } from "@quorate/base";
+import { afterPrefix, copyBytes, decodeUtf8, type Clock, messageOf } from "@quorate/base";
 import {
   TIMED_REVISIONS_MAX,
   type BrokerFacts,
@@ -31,10 +31,10 @@ import type { NodeQueries } from "../../routing/node-queries";
 import type { CallOutcome } from "../../call/routed-call";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { isReadable } from "../api-calls";
-import { newestOf, overviewOf } from "./overview";
+import { mostUpToDateStatus, buildOverview } from "./overview";
 import { withAge } from "./queue-sampler";
 import type { QuotaSampler } from "./quota-sampler";
-import { eventsIn, timesIn } from "./timeline";
+import { mergeEvents, mergeRevisionTimes } from "./timeline";
 import { LastSeenServices, shownBrokerName } from "./last-seen-services";
 import { summarizeLineage } from "./lineage-facts";
 import { UsageGrowth } from "./usage-growth";
@@ -49,7 +49,7 @@ export interface InspectionApiDependencies {
   readonly users: Pick<AuthView, "access">;
   readonly quotas: Pick<QuotaSampler, "fullest">;
   readonly probeWatches: (done: (fault: string | undefined) => void) => void;
-  readonly login: Pick<Login, "of">;
+  readonly login: Pick<Login, "identify">;
   readonly clock: Clock;
   readonly wallClock: () => number;
 }
@@ -85,7 +85,7 @@ export class InspectionApi {
   readonly overview: ApiMethod = (request, { caller }, done) => {
     if (!isReadable(OverviewRequest, request, done)) return undefined;
     const { access } = this.dependencies.users;
-    const isRoot = access !== undefined && access.refusalOfRoot(caller) === undefined;
+    const isRoot = access !== undefined && access.checkRoot(caller) === undefined;
     this.#pendingOverview ??= this.#collectOverview().finally(() => (this.#pendingOverview = undefined));
     this.#pendingOverview.then(
       ({ details, ...basics }) => done(toJsonOutcome(isRoot && details ? { ...basics, details } : basics)),
@@ -98,10 +98,10 @@ export class InspectionApi {
   readonly events: ApiMethod = (request, { caller }, done) => {
     if (!isReadable(EventsRequest, request, done)) return undefined;
     const { users, wallClock } = this.dependencies;
-    const isRoot = users.access !== undefined && users.access.refusalOfRoot(caller) === undefined;
+    const isRoot = users.access !== undefined && users.access.checkRoot(caller) === undefined;
     this.#respondFromTimelines({ since: decodeEventsRequest(request) }, done, (statuses) => ({
       time: wallClock(),
-      events: eventsIn(statuses, isRoot),
+      events: mergeEvents(statuses, isRoot),
     }));
     return undefined;
   };
@@ -115,7 +115,7 @@ export class InspectionApi {
           definite("too-many-revisions", `quorate: ask for ${TIMED_REVISIONS_MAX} revisions at most`),
         ),
       );
-    else this.#respondFromTimelines({ revisions }, done, (statuses) => ({ times: timesIn(statuses) }));
+    else this.#respondFromTimelines({ revisions }, done, (statuses) => ({ times: mergeRevisionTimes(statuses) }));
     return undefined;
   };
 
@@ -125,9 +125,9 @@ export class InspectionApi {
     const request = decodeUsageRequest(bytes);
     const { prefix } = request;
     const range = { key: prefix.length === 0 ? ZERO_KEY : prefix, rangeEnd: afterPrefix(prefix) ?? ZERO_KEY };
-    this.dependencies.login.of(context, "current", (loggedIn) => {
+    this.dependencies.login.identify(context, "current", (loggedIn) => {
       if ("code" in loggedIn) return done(toJsonOutcome(loggedIn));
-      const refusal = loggedIn.access.refusalOfRead(loggedIn.caller, range);
+      const refusal = loggedIn.access.checkRead(loggedIn.caller, range);
       if (refusal !== undefined) return done(toJsonOutcome(definite(refusal.code)));
       this.measure(request, context.timeoutMs, (result) => done(toJsonOutcome(result)));
     });
@@ -146,7 +146,7 @@ export class InspectionApi {
       if (outcome.kind === "failed") return done(outcome.failure);
       let usageWithGrowth: Usage;
       try {
-        const usage = JSON.parse(textOf(outcome.bytes)) as Usage;
+        const usage = JSON.parse(decodeUtf8(outcome.bytes)) as Usage;
         usageWithGrowth = this.#growth.withGrowth(usage, clock.now());
         if (request.from.length === 0) this.#growth.record(usage, clock.now());
       } catch (error) {
@@ -161,14 +161,14 @@ export class InspectionApi {
     const { maintenance, wallClock } = this.dependencies;
     const outcome = await new Promise<CallOutcome>((resolve) =>
       maintenance.sendQuery({ kind: "queues" }, { timeoutMs: QUEUE_COUNT_TIMEOUT_MS, requireLeader: false }, (response) =>
-        resolve(response.kind === "ok" ? { ...response, bytes: copyOf(response.bytes) } : response),
+        resolve(response.kind === "ok" ? { ...response, bytes: copyBytes(response.bytes) } : response),
       ),
     );
     this.#queueFailures = outcome.kind === "ok" ? 0 : this.#queueFailures + 1;
     if (outcome.kind !== "ok" && this.#queueFailures <= QUEUE_FAILURES_MAX) return;
-    const queues = outcome.kind === "ok" ? (JSON.parse(textOf(outcome.bytes)) as CountedQueue[]) : [];
+    const queues = outcome.kind === "ok" ? (JSON.parse(decodeUtf8(outcome.bytes)) as CountedQueue[]) : [];
     const revisions = queues.flatMap(({ readyRevision }) => readyRevision ?? []);
-    const times = revisions.length === 0 ? [] : timesIn(await this.#queryTimelines({ revisions }));
+    const times = revisions.length === 0 ? [] : mergeRevisionTimes(await this.#queryTimelines({ revisions }));
     this.queues = queues.map((queue) => withAge(queue, times, wallClock()));
   }
 
@@ -196,9 +196,9 @@ export class InspectionApi {
     const watchProbe = new Promise<string | undefined>(this.dependencies.probeWatches);
     const knownIds = new Set([...directory.all, ...this.#members.map(({ id }) => id)]);
     const statuses = await this.#queryStatuses([...knownIds]);
-    this.#members = newestOf(statuses)?.members ?? this.#members;
+    this.#members = mostUpToDateStatus(statuses)?.members ?? this.#members;
     const newMemberStatuses = await this.#queryStatuses(this.#members.map(({ id }) => id).filter((id) => !knownIds.has(id)));
-    const overview = overviewOf(this.#members, [...statuses, ...newMemberStatuses], wallClock());
+    const overview = buildOverview(this.#members, [...statuses, ...newMemberStatuses], wallClock());
     // Without any member no fan-out can work, and that is not its fault.
     const watchFault = statuses.length === 0 ? undefined : await watchProbe;
     const members = this.#lastSeen.members(overview.members, overview.time);

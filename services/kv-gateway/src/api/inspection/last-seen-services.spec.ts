@@ -1,6 +1,6 @@
 import { mergeActivity, type MemberOverview, type MemberState, type StatusReports } from "@quorate/inspection";
 import type { StatusReportWithAge } from "@quorate/wire";
-import { overviewOf } from "./overview";
+import { buildOverview } from "./overview";
 import { LastSeenServices } from "./last-seen-services";
 
 const T = 1_000_000;
@@ -49,7 +49,7 @@ describe("LastSeenServices", () => {
     const members = [1n, 2n].map((id) => ({ id, name: `m${id}`, clientUrls: [], peerUrls: [] }));
     const notes = [note("machine", { silentMs: { 2: 700_000 } })];
     const leader = { memberId: 1n, leader: 1n, commitIndex: 1, appliedIndex: 1, alarms: [], notes };
-    const overview = overviewOf(members as never, [leader as never], T);
+    const overview = buildOverview(members as never, [leader as never], T);
     const dated = new LastSeenServices().members(overview.members, T);
     expect(dated.map(({ silentSince }) => silentSince)).toEqual([undefined, T - 700_000]);
   });

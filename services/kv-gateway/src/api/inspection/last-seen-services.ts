@@ -2,7 +2,7 @@ import {
   KEPT_SECONDS,
   mergeActivity,
   numberText,
-  watcherCountOf,
+  countWatchers,
   type Activity,
   type BrokerFacts,
   type MemberOverview,
@@ -12,7 +12,7 @@ import {
 } from "@quorate/inspection";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import type { StatusReportWithAge } from "@quorate/wire";
-import { contentsOf } from "./note-contents";
+import { parseNewestReports } from "./note-contents";
 import { isSameProcess, SeparateServices, type Presence } from "./separate-services";
 
 /** After how long without a report each kind of service counts as unresponsive. The order of the keys is that of the service list. An idle gateway reports every ten seconds, and so does its broker through it. */
@@ -32,10 +32,10 @@ const OVERVIEW_GAP_MS_MAX = 60_000;
 /** A service, and when it was last seen. */
 interface SeenService {
   readonly service: ServiceOverview;
-  readonly at: number;
+  readonly lastSeenAt: number;
   readonly process?: ProcessFacts | undefined;
   /** Set for a broker that runs only while the member of its name does. */
-  readonly isOfMember?: boolean;
+  readonly isEmbeddedBroker?: boolean;
 }
 
 /** Remembers the members and services of earlier overviews. So one that fails stays in the list, with the time when it was last seen. */
@@ -59,7 +59,7 @@ export class LastSeenServices {
 
   /** Adds up the activity of the gateways, including those that have exited. Otherwise a failure would erase the charts that explain it. */
   activity(statusReports: readonly StatusReportWithAge[], time: number): Activity {
-    const current = contentsOf("gateway", statusReports);
+    const current = parseNewestReports("gateway", statusReports);
     const reports = new Map(
       current.map(
         ({ name, process, activity, ageSeconds }) =>
@@ -93,17 +93,17 @@ export class LastSeenServices {
     const current = new Set(latest.map(({ service }) => serviceKey(service)));
     const missing = [...this.#services.values()]
       .filter(lacksPresence)
-      .filter(({ service, at }) => time - at < FORGET_MS && !current.has(serviceKey(service)));
+      .filter(({ service, lastSeenAt: at }) => time - at < FORGET_MS && !current.has(serviceKey(service)));
     const all = [...withoutPresence, ...missing.slice(0, REMEMBERED_MAX)];
     this.#services = new Map(all.map((each) => [serviceKey(each.service), each]));
     const kinds = Object.keys(UNRESPONSIVE_AFTER_MS);
     const others = all.map((seen) => {
-      const { service, at } = seen;
+      const { service, lastSeenAt: at } = seen;
       // Only an idle gateway leaves its status report unchanged for seconds.
       const hasStopped = missing.includes(seen) || (service.kind !== "gateway" && time - at > 1000);
       const isUnresponsive = time - at > UNRESPONSIVE_AFTER_MS[service.kind] || (down.has(service.name) && hasStopped);
       // A broker is reported only by the services that use it. So nothing shows whether an unused broker is down.
-      if (isUnresponsive && service.kind === "broker" && !(seen.isOfMember && down.has(service.name)))
+      if (isUnresponsive && service.kind === "broker" && !(seen.isEmbeddedBroker && down.has(service.name)))
         return { ...service, work: "used by no service" };
       return isUnresponsive ? { ...service, work: "", silentSince: at } : service;
     });
@@ -154,16 +154,16 @@ function describes(presence: Presence, { service, process }: SeenService): boole
 
 /** Lists the gateways, fan-outs, brokers and backup agents that appear in the status reports. */
 function listReportedServices(reports: readonly StatusReportWithAge[], running: readonly Presence[], time: number): SeenService[] {
-  const gateways = contentsOf("gateway", reports);
-  const fanouts = contentsOf("fanout", reports);
-  const agents = contentsOf("backups", reports).slice(0, 1);
-  const nodes = reports.flatMap((report) => contentsOf("machine", [report]));
+  const gateways = parseNewestReports("gateway", reports);
+  const fanouts = parseNewestReports("fanout", reports);
+  const agents = parseNewestReports("backups", reports).slice(0, 1);
+  const nodes = reports.flatMap((report) => parseNewestReports("machine", [report]));
   const toSeenService = (
     { ageSeconds, process }: { readonly ageSeconds: number; readonly process?: ProcessFacts | undefined },
     service: ServiceOverview,
   ): SeenService => ({
     service: { address: process?.host, version: process?.version, startedAt: process?.startedAt, ...service },
-    at: time - 1000 * ageSeconds,
+    lastSeenAt: time - 1000 * ageSeconds,
     process,
   });
   const others = [...gateways, ...fanouts, ...agents].filter(
@@ -185,7 +185,7 @@ function listReportedServices(reports: readonly StatusReportWithAge[], running: 
       toSeenService(report, {
         kind: "fan-out",
         name: report.name,
-        work: `${formatCount(report.streams, "stream")}, ${formatCount(watcherCountOf(report.natsWatchers), "NATS watcher")}`,
+        work: `${formatCount(report.streams, "stream")}, ${formatCount(countWatchers(report.natsWatchers), "NATS watcher")}`,
       }),
     ),
     ...[...Map.groupBy(brokerConnections, ({ name }) => name).values()].map((connections) => {
@@ -202,7 +202,7 @@ function listReportedServices(reports: readonly StatusReportWithAge[], running: 
       } as const;
       const isEmbeddedBroker =
         name !== service.name || gateways.some((each) => each.name === name && each.ownBrokerUrls);
-      return { ...toSeenService({ ageSeconds }, service), isOfMember: isEmbeddedBroker };
+      return { ...toSeenService({ ageSeconds }, service), isEmbeddedBroker };
     }),
     ...agents.flatMap(({ active, standby = [], ageSeconds, process }) => [
       ...(active
@@ -233,9 +233,9 @@ function applicationAddressOf(
 
 /** Whether `next` is a restart of `old`. A restarted process has a new id, and its old status report is kept for a while. */
 function isSuccessor(next: SeenService, old: SeenService): boolean {
-  const isLate = next.at - old.at > UNRESPONSIVE_AFTER_MS[old.service.kind];
+  const isLate = next.lastSeenAt - old.lastSeenAt > UNRESPONSIVE_AFTER_MS[old.service.kind];
   return (
-    serviceKey(next.service) === serviceKey(old.service) && (isLate || (next.service.startedAt ?? 0) > old.at + 1000)
+    serviceKey(next.service) === serviceKey(old.service) && (isLate || (next.service.startedAt ?? 0) > old.lastSeenAt + 1000)
   );
 }
 

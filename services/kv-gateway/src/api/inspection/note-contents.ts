@@ -11,7 +11,7 @@ export function newestReports(kind: keyof StatusReports, reports: readonly Statu
 }
 
 /** Returns the parsed contents of {@link newestReports}. */
-export function contentsOf<Kind extends keyof StatusReports>(
+export function parseNewestReports<Kind extends keyof StatusReports>(
   kind: Kind,
   reports: readonly StatusReportWithAge[],
 ): (StatusReports[Kind] & { readonly ageSeconds: number })[] {
@@ -25,8 +25,8 @@ export function contentsOf<Kind extends keyof StatusReports>(
 const FANOUT_REPORT_SECONDS_MAX = 3;
 
 /** Adds up the watchers of NATS clients in the status reports of the fan-outs. */
-export function natsWatchersIn(reports: readonly StatusReportWithAge[]): NamedWatchers[] {
-  const current = contentsOf("fanout", reports).filter(({ ageSeconds }) => ageSeconds <= FANOUT_REPORT_SECONDS_MAX);
+export function countNatsWatchers(reports: readonly StatusReportWithAge[]): NamedWatchers[] {
+  const current = parseNewestReports("fanout", reports).filter(({ ageSeconds }) => ageSeconds <= FANOUT_REPORT_SECONDS_MAX);
   return mostWatching(current.flatMap(({ natsWatchers }) => natsWatchers));
 }
 

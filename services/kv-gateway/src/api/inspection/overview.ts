@@ -4,13 +4,13 @@ import { ALARM_NAMES } from "@quorate/protocol";
 import { hasVote } from "@quorate/quorum";
 import type { StatusReportWithAge, NodeMember, StatusWithReports } from "@quorate/wire";
 import { SeparateServices } from "./separate-services";
-import { serviceCountsOf } from "./service-counts";
-import { contentsOf, natsWatchersIn } from "./note-contents";
+import { countServices } from "./service-counts";
+import { parseNewestReports, countNatsWatchers } from "./note-contents";
 
 type ReportedDetails = Pick<OverviewDetails, "gateways" | "natsWatchers" | "growingPrefix" | "backups">;
 
 /** Returns the status of the member with the highest applied index. */
-export function newestOf(statuses: readonly StatusWithReports[]): StatusWithReports | undefined {
+export function mostUpToDateStatus(statuses: readonly StatusWithReports[]): StatusWithReports | undefined {
   return statuses.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
 }
 
@@ -19,7 +19,7 @@ export function newestOf(statuses: readonly StatusWithReports[]): StatusWithRepo
  *
  * @param members All members, also those that haven't responded.
  */
-export function overviewOf(
+export function buildOverview(
   members: readonly NodeMember[],
   statuses: readonly StatusWithReports[],
   time: number,
@@ -29,14 +29,14 @@ export function overviewOf(
   const committed = maxOf([0, ...statuses.map(({ commitIndex }) => commitIndex)]);
   // A deposed leader may not know of its successor yet.
   const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);
-  const spares = contentsOf("machine", newestOf(statuses)?.notes ?? [])[0]?.spares ?? [];
-  const { absences = {}, silentMs = {}, standbys = {} } = contentsOf("machine", leader?.notes ?? [])[0] ?? {};
+  const spares = parseNewestReports("machine", mostUpToDateStatus(statuses)?.notes ?? [])[0]?.spares ?? [];
+  const { absences = {}, silentMs = {}, standbys = {} } = parseNewestReports("machine", leader?.notes ?? [])[0] ?? {};
   const memberOverviews = members.map(({ id, name, clientUrls, peerUrls, role, isStandby }) => {
     const status = statuses.find(({ memberId }) => memberId === id);
     const unresponsiveMs = status ? undefined : silentMs[hexId(id)];
     // A member that answers knows its site best.
     const [site] = (status ? [status] : statuses).flatMap(
-      ({ notes }) => contentsOf("machine", notes)[0]?.sites[hexId(id)] ?? [],
+      ({ notes }) => parseNewestReports("machine", notes)[0]?.sites[hexId(id)] ?? [],
     );
     return {
       id: hexId(id),
@@ -54,11 +54,11 @@ export function overviewOf(
       silentSince: unresponsiveMs === undefined ? undefined : time - unresponsiveMs,
     } as const;
   });
-  const alarms = newestOf(statuses)?.alarms ?? [];
+  const alarms = mostUpToDateStatus(statuses)?.alarms ?? [];
   const separate = new SeparateServices(statuses.flatMap(({ notes }) => notes));
   const memberCredentials = statuses.flatMap(({ memberId, notes }) => {
     const owner = memberOverviews.find(({ id }) => id === hexId(memberId))?.name;
-    const { credentials = [] } = contentsOf("machine", notes)[0] ?? {};
+    const { credentials = [] } = parseNewestReports("machine", notes)[0] ?? {};
     return owner === undefined ? [] : credentials.map((credential) => ({ ...credential, owner }));
   });
   return {
@@ -66,7 +66,7 @@ export function overviewOf(
     members: memberOverviews.sort(byName),
     alarms: alarms.map(({ type, memberId }) => ({ type: ALARM_NAMES[type], memberId: hexId(memberId) })),
     healing: leader?.healing,
-    serviceCounts: serviceCountsOf(separate),
+    serviceCounts: countServices(separate),
     details: {
       ...toReportedDetails(separate.currentReports),
       credentials: [...memberCredentials, ...separate.credentials(time)],
@@ -85,7 +85,7 @@ function toMemberState(status: StatusWithReports, committed: number): MemberStat
     usedBytes: status.storedBytes,
     quotaBytes,
     fault: describeFault(status),
-    machine: contentsOf("machine", notes).map(
+    machine: parseNewestReports("machine", notes).map(
       ({
         growingPrefix: _onlyForRoot,
         credentials: _alsoForRoot,
@@ -111,12 +111,12 @@ function describeFault({ repairing, heldIndex }: StatusWithReports): string | un
 }
 
 function toReportedDetails(reports: readonly StatusReportWithAge[]): ReportedDetails {
-  const gateways = contentsOf("gateway", reports);
+  const gateways = parseNewestReports("gateway", reports);
   return {
     gateways: gateways.map(({ activity: _, process: _listedInServices, ...gateway }) => gateway).sort(byName),
-    natsWatchers: natsWatchersIn(reports),
-    growingPrefix: contentsOf("machine", reports).find((each) => each.growingPrefix)?.growingPrefix,
-    backups: contentsOf("backups", reports)[0],
+    natsWatchers: countNatsWatchers(reports),
+    growingPrefix: parseNewestReports("machine", reports).find((each) => each.growingPrefix)?.growingPrefix,
+    backups: parseNewestReports("backups", reports)[0],
   };
 }
 

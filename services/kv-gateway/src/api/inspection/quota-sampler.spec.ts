@@ -1,4 +1,4 @@
-import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { quorate } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
 import type { QuotaGuard } from "../../middleware/limits/quota-guard";
@@ -13,7 +13,7 @@ describe("QuotaSampler", () => {
     const list: ApiMethod = (request, _context, done) => {
       pages += 1;
       const { from } = QuotaListRequest.decode(request);
-      const first = from.length === 0 ? 0 : Number(textOf(from));
+      const first = from.length === 0 ? 0 : Number(decodeUtf8(from));
       const quotas = Array.from({ length: 1000 }, (_, at) => ({
         prefix: utf8(`${first + at}/`),
         limits: { keys: 10_000 },

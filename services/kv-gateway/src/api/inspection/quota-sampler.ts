@@ -1,9 +1,9 @@
 import { SYSTEM } from "@quorate/auth";
-import { copyOf, EMPTY_BYTES, pushAll, type Clock, type Timer, onBeat } from "@quorate/base";
-import { fullestFirst, gaugesOf, keyText, type QuotaGauge } from "@quorate/inspection";
+import { copyBytes, EMPTY_BYTES, pushAll, type Clock, type Timer, onBeat } from "@quorate/base";
+import { fullestFirst, toQuotaGauges, keyText, type QuotaGauge } from "@quorate/inspection";
 import { decodeMessage, quorate, saturatingNumber, tryDecode } from "@quorate/protocol";
 import { contained } from "@quorate/telemetry";
-import { quotaDefinitionOf } from "@quorate/wire";
+import { quotaDefinitionFromWire } from "@quorate/wire";
 import type { ApiMethod } from "../../call/api-method";
 import type { QuotaGuard } from "../../middleware/limits/quota-guard";
 import { NAMES_MAX } from "../../middleware/metrics/named-totals";
@@ -61,7 +61,7 @@ export class QuotaSampler {
       const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
       if (page === undefined) return this.#pause(pages);
       pushAll(gauges, contained("metrics", () => this.#toGauges(page.quotas)) ?? []);
-      if (page.next.length > 0) return this.#read(copyOf(page.next), gauges, pages + 1);
+      if (page.next.length > 0) return this.#read(copyBytes(page.next), gauges, pages + 1);
       const sorted = fullestFirst(gauges);
       this.fullest = sorted.slice(0, NAMES_MAX);
       this.fullestParts = new Map(
@@ -76,9 +76,9 @@ export class QuotaSampler {
     const { rates, watchers } = this.guard;
     const watchersByUser = watchers.isOn ? watchers.used() : undefined;
     return quotas.flatMap(({ use, ...definition }) => {
-      const quota = quotaDefinitionOf(definition);
+      const quota = quotaDefinitionFromWire(definition);
       const { prefix, user, limits } = quota;
-      return gaugesOf(
+      return toQuotaGauges(
         user === "" ? { kind: "prefix", name: keyText(prefix) } : { kind: "user", name: user },
         limits,
         {
@@ -86,8 +86,8 @@ export class QuotaSampler {
           keys: saturatingNumber(use?.keys ?? 0),
           historyBytes: saturatingNumber(use?.historyBytes ?? 0),
           leases: saturatingNumber(use?.leases ?? 0),
-          writeRate: limits.writeRate && rates.useOf(quota, "writeRate"),
-          requestRate: limits.requestRate && rates.useOf(quota, "requestRate"),
+          writeRate: limits.writeRate && rates.lastSecondUsage(quota, "writeRate"),
+          requestRate: limits.requestRate && rates.lastSecondUsage(quota, "requestRate"),
           watchers: watchersByUser?.get(user) ?? 0,
         },
       );

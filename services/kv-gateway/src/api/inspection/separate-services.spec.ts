@@ -1,7 +1,7 @@
-import { problemsOf, type StatusReports } from "@quorate/inspection";
+import { findProblems, type StatusReports } from "@quorate/inspection";
 import type { StatusReportWithAge } from "@quorate/wire";
 import { LastSeenServices } from "./last-seen-services";
-import { overviewOf } from "./overview";
+import { buildOverview } from "./overview";
 
 const MINUTE = 60_000;
 const NOW = 1000 * MINUTE;
@@ -22,7 +22,7 @@ function ran(name: string, from: number, to: number, more: Partial<StatusReports
 
 /** Judges the notes as a gateway does that has just started. */
 function problems(...notes: StatusReportWithAge[]): string[] {
-  const overview = overviewOf([], [{ memberId: 1n, commitIndex: 1, alarms: [], notes } as never], NOW);
+  const overview = buildOverview([], [{ memberId: 1n, commitIndex: 1, alarms: [], notes } as never], NOW);
   const seen = new LastSeenServices();
   const details = {
     ...overview.details,
@@ -30,7 +30,7 @@ function problems(...notes: StatusReportWithAge[]): string[] {
     activity: seen.activity([], NOW),
     quotas: [],
   };
-  return problemsOf({ ...overview, details }).map(
+  return findProblems({ ...overview, details }).map(
     ({ subject, state, text }) => `${subject}: ${state}: ${text}`,
   );
 }

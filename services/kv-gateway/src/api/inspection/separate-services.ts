@@ -7,7 +7,7 @@ import {
   type ProcessFacts,
 } from "@quorate/inspection";
 import type { StatusReportWithAge } from "@quorate/wire";
-import { contentsOf, newestReports } from "./note-contents";
+import { parseNewestReports, newestReports } from "./note-contents";
 
 export type Presence = StatusReports["presence"] & { readonly ageMs: number; readonly ageSeconds: number };
 
@@ -28,10 +28,10 @@ export class SeparateServices {
   constructor(private readonly reports: readonly StatusReportWithAge[]) {
     // The last two status reports of a service may have the same age, so the age alone can't show that it has stopped.
     const stopped = new Set(
-      reports.filter((report) => contentsOf("presence", [report])[0]?.hasStopped).map(({ sender }) => sender),
+      reports.filter((report) => parseNewestReports("presence", [report])[0]?.hasStopped).map(({ sender }) => sender),
     );
     this.all = newestReports("presence", reports).map((report) => ({
-      ...contentsOf("presence", [report])[0]!,
+      ...parseNewestReports("presence", [report])[0]!,
       ageMs: report.ageMs,
       hasStopped: stopped.has(report.sender),
     }));
@@ -44,7 +44,7 @@ export class SeparateServices {
     return this.reports.filter((report) => {
       if (!Object.hasOwn(SERVICE_KIND_BY_REPORT, report.kind)) return true;
       const kind = report.kind as keyof typeof SERVICE_KIND_BY_REPORT;
-      const { process } = contentsOf(kind, [report])[0]!;
+      const { process } = parseNewestReports(kind, [report])[0]!;
       const presence = this.all.find(
         (each) => each.kind === SERVICE_KIND_BY_REPORT[kind] && isSameProcess(each.process, process),
       );

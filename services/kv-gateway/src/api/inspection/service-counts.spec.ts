@@ -1,7 +1,7 @@
 import type { ProcessFacts, ServiceCounts } from "@quorate/inspection";
 import type { StatusReportWithAge } from "@quorate/wire";
 import { SeparateServices } from "./separate-services";
-import { serviceCountsOf } from "./service-counts";
+import { countServices } from "./service-counts";
 
 function processAt(host: string, broker = "b1"): ProcessFacts {
   return {
@@ -36,7 +36,7 @@ function member(name: string, ageMs = 0): StatusReportWithAge[] {
   return [note("machine", process), note("gateway", process, ageMs), note("fanout", process, ageMs)];
 }
 
-const count = (...notes: StatusReportWithAge[][]): ServiceCounts => serviceCountsOf(new SeparateServices(notes.flat()));
+const count = (...notes: StatusReportWithAge[][]): ServiceCounts => countServices(new SeparateServices(notes.flat()));
 
 describe("the counts of services", () => {
   const g1 = separate("gateway", processAt("g1"));

@@ -1,20 +1,20 @@
 // Counts the services on which the cluster's fault tolerance rests. The list of services waits for 5 to 13 seconds before it calls one unresponsive, because a false alarm is costly. Here a false promise is the costly error, so a service stops counting as soon as one report is overdue.
 import { DEVELOPMENT_BROKER, PRESENCE_MS, type ProcessFacts, type ServiceCounts } from "@quorate/inspection";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
-import { contentsOf, newestReports } from "./note-contents";
+import { parseNewestReports, newestReports } from "./note-contents";
 import { isSameProcess, type SeparateServices } from "./separate-services";
 
 const OVERDUE_MS = 1.5 * PRESENCE_MS;
 
 /** Counts the services that the members' status reports prove to be alive. */
-export function serviceCountsOf({ running, all, currentReports }: SeparateServices): ServiceCounts {
+export function countServices({ running, all, currentReports }: SeparateServices): ServiceCounts {
   const present = running.filter(({ ageMs }) => ageMs <= OVERDUE_MS);
   // A member creates its machine report when it responds, so each of these members is alive.
-  const members = currentReports.flatMap((report) => contentsOf("machine", [report])[0]?.process ?? []);
+  const members = currentReports.flatMap((report) => parseNewestReports("machine", [report])[0]?.process ?? []);
   /** Returns the live processes without a presence report. A member's own services send none, and that of a separate service may not have arrived yet. */
   const withoutPresence = (kind: "gateway" | "fanout"): ProcessFacts[] =>
     newestReports(kind, currentReports)
-      .map((report) => ({ ageMs: report.ageMs, process: contentsOf(kind, [report])[0]!.process }))
+      .map((report) => ({ ageMs: report.ageMs, process: parseNewestReports(kind, [report])[0]!.process }))
       .filter(({ process }) => !all.some((each) => isSameProcess(each.process, process)))
       .filter(
         ({ ageMs, process }) => ageMs <= OVERDUE_MS || members.some((each) => isSameProcess(each, process)),

@@ -1,5 +1,5 @@
 import {
-  eventsOf,
+  visibleEvents,
   mergedRecords,
   type ClusterEvent,
   type RevisionTime,
@@ -8,12 +8,12 @@ import {
 import type { StatusWithTimeline } from "@quorate/wire";
 
 /** Puts the events of all members together, so that it doesn't matter which of them has seen one. */
-export function eventsIn(statuses: readonly StatusWithTimeline[], isRoot: boolean): ClusterEvent[] {
-  return eventsOf(mergedRecords(parseTimelines(statuses).flatMap(({ events = [] }) => events)), { isRoot });
+export function mergeEvents(statuses: readonly StatusWithTimeline[], isRoot: boolean): ClusterEvent[] {
+  return visibleEvents(mergedRecords(parseTimelines(statuses).flatMap(({ events = [] }) => events)), { isRoot });
 }
 
 /** Returns the narrowest time that a member knows for each revision, by rising revision. */
-export function timesIn(statuses: readonly StatusWithTimeline[]): RevisionTime[] {
+export function mergeRevisionTimes(statuses: readonly StatusWithTimeline[]): RevisionTime[] {
   const widthOf = ({ earliest, latest }: RevisionTime): number => latest - earliest;
   return parseTimelines(statuses)
     .flatMap(({ times = [] }) => times)

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, type Clock, type Timer } from "@quorate/base";
-import { keyOfText, usageTree, type Usage, type UsageRow } from "@quorate/inspection";
+import { parseKeyText, usageTree, type Usage, type UsageRow } from "@quorate/inspection";
 import type { InspectionApi } from "./inspection-api";
 import { NAMES_MAX } from "../../middleware/metrics/named-totals";
 import { PREFIX_BYTES_MAX } from "../../routing/key-prefixes";
@@ -47,7 +47,7 @@ export class UsageSampler {
 
   #measure(prefix: string): Promise<Usage> {
     return new Promise((resolve, reject) =>
-      this.api.measure({ prefix: keyOfText(prefix), from: EMPTY_BYTES }, INTERVAL_MS, (result) =>
+      this.api.measure({ prefix: parseKeyText(prefix), from: EMPTY_BYTES }, INTERVAL_MS, (result) =>
         "code" in result ? reject(result) : resolve(result),
       ),
     );

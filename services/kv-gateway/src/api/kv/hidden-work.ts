@@ -2,15 +2,15 @@ import type { KeyRequest } from "../../call/routed-call";
 import { isSingleKey, type RequestOp } from "@quorate/mvcc";
 
 /** Counts the puts with `ignore_value`, each of which writes a stored value again. Of a transaction's two branches, the costlier one counts. */
-export function keptValuesOf(request: KeyRequest): number {
+export function countIgnoreValuePuts(request: KeyRequest): number {
   if (!("compare" in request)) return "ignoreValue" in request && request.ignoreValue ? 1 : 0;
-  return Math.max(sumOf(request.success, keptValuesOf), sumOf(request.failure, keptValuesOf));
+  return Math.max(sumOf(request.success, countIgnoreValuePuts), sumOf(request.failure, countIgnoreValuePuts));
 }
 
 /** Counts the compares over ranges, each of which may read any number of keys. */
-export function comparedRangesOf(request: KeyRequest): number {
+export function countRangeCompares(request: KeyRequest): number {
   if (!("compare" in request)) return 0;
-  let ranges = Math.max(sumOf(request.success, comparedRangesOf), sumOf(request.failure, comparedRangesOf));
+  let ranges = Math.max(sumOf(request.success, countRangeCompares), sumOf(request.failure, countRangeCompares));
   for (const compare of request.compare) if (!isSingleKey(compare)) ranges += 1;
   return ranges;
 }

@@ -1,6 +1,6 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import type { CallContext } from "../../call/api-method";
-import { statusOf, type RequestFailure } from "../../call/request-failure";
+import { toClientStatus, type RequestFailure } from "../../call/request-failure";
 import { RoutedCall } from "../../call/routed-call";
 import { HistoryGuard } from "./history-guard";
 
@@ -52,7 +52,7 @@ class Bench {
     });
     call.key = utf8(key);
     const context = { client: { address: `127.0.0.1:${port}` }, caller: user && { user } } as CallContext;
-    return [call, this.guard.refusalOf(call, context)];
+    return [call, this.guard.checkWrite(call, context)];
   }
 
   write(write: Write): RequestFailure | undefined {
@@ -78,7 +78,7 @@ class Bench {
 describe("HistoryGuard", () => {
   it("refuses the connection that fills the store, and says why and for how long", () => {
     const bench = new Bench();
-    expect(statusOf(bench.flood(() => ({}))!)).toEqual({
+    expect(toClientStatus(bench.flood(() => ({}))!)).toEqual({
       code: 8,
       message:
         "quorate: this client writes too much under /reports/: history younger than 5 minutes is not compacted, and would fill the store. Try again in 5 minutes",
@@ -132,7 +132,7 @@ describe("HistoryGuard", () => {
     const bench = new Bench();
     const bytes = new Uint8Array(2000);
     const refusal = bench.flood((count) => ({ port: 10 + (count % 50), bytes }));
-    expect(statusOf(refusal!).message).toContain("this client writes too much under /reports/");
+    expect(toClientStatus(refusal!).message).toContain("this client writes too much under /reports/");
     expect(bench.write({ port: 2, key: "/pods/one" })).toBeUndefined();
   });
 
@@ -140,7 +140,7 @@ describe("HistoryGuard", () => {
     const bench = new Bench();
     bench.room.freeBytes = 0.05 * QUOTA_BYTES;
     bench.room.historyBytes = 0.95 * QUOTA_BYTES;
-    expect(statusOf(bench.write({})!).message).toBe(
+    expect(toClientStatus(bench.write({})!).message).toBe(
       "quorate: the store is nearly full of history, and takes only smaller writes: history younger than 5 minutes is not compacted. Try again in 5 minutes",
     );
   });

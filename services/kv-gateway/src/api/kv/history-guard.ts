@@ -24,7 +24,7 @@
 import { Deque, type Clock } from "@quorate/base";
 import { durationText } from "@quorate/inspection";
 import { hasQuotaMarginFlag, isUser, flowOfSender, type FlowKey } from "@quorate/protocol";
-import { isHistoryToBlame, reserveBytesOf } from "@quorate/wire";
+import { isHistoryToBlame, reservedStoreBytes } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome, RoutedCall } from "../../call/routed-call";
@@ -64,7 +64,7 @@ export class HistoryGuard {
   readonly #unreportedWrites = new Deque<{
     readonly bytes: number;
     readonly revision: number;
-    readonly at: number;
+    readonly completedAt: number;
   }>();
 
   constructor(
@@ -82,7 +82,7 @@ export class HistoryGuard {
   }
 
   /** Checks a write that may add data, and returns the failure if it is refused. {@link ended} must be called afterwards. */
-  refusalOf(call: RoutedCall, context: CallContext): RequestFailure | undefined {
+  checkWrite(call: RoutedCall, context: CallContext): RequestFailure | undefined {
     const { room: space } = this.routing.tracker;
     if (space === undefined) return undefined;
     // The store is full already. The leader decides how far the workers of a queue may go beyond the quota.
@@ -90,23 +90,23 @@ export class HistoryGuard {
     this.#forgetReportedWrites(space, call.startedAt);
     const bytes = estimateStoredBytes(call.bytes.length);
     const historyBytes = space.historyBytes + this.#pendingBytes;
-    const reserveBytes = reserveBytesOf(space);
+    const reserveBytes = reservedStoreBytes(space);
     // The leader refuses pending writes that would take the second half of the reserve.
     const remainingBytes =
       Math.max(space.freeBytes - this.#pendingBytes, Math.min(space.freeBytes, reserveBytes / 2)) - bytes;
     // The writes of each client are counted only once history takes more than half of the space that it may have.
     if (historyBytes > remainingBytes) {
       const [client, host] = writerNames(flowOfCall(context));
-      const prefix = this.#prefixes.of(call.key);
+      const prefix = this.#prefixes.nameOf(call.key);
       const periodMs = Math.max(RECENT_MS_MIN, space.keptMs);
       this.#recentByClient.age(call.startedAt, periodMs);
       this.#recentByHost.age(call.startedAt, periodMs);
       const reserveFraction = remainingBytes / reserveBytes;
       if (reserveFraction < 1 && isHistoryToBlame(historyBytes, space.quotaBytes)) {
         const isOffender =
-          isLargeWriter(this.#recentByClient.of(client, prefix), bytes, remainingBytes, reserveFraction) ||
+          isLargeWriter(this.#recentByClient.totalsFor(client, prefix), bytes, remainingBytes, reserveFraction) ||
           (host !== undefined &&
-            isPartOfFlood(this.#recentByHost.of(host, prefix), bytes, remainingBytes, reserveFraction));
+            isPartOfFlood(this.#recentByHost.totalsFor(host, prefix), bytes, remainingBytes, reserveFraction));
         if (isOffender || isTooLarge(bytes, remainingBytes, reserveFraction)) return this.#refusal(space, prefix, isOffender);
       }
       this.#recentByClient.add(client, prefix, bytes);
@@ -121,7 +121,7 @@ export class HistoryGuard {
     if (bytes === 0) return;
     const { tracker, newest: newestSeen } = this.routing;
     if (outcome?.kind === "ok" && bytes > UNREPORTED_FRACTION_MIN * (tracker.room?.freeBytes ?? Infinity))
-      this.#unreportedWrites.push({ bytes, revision: newestSeen.revision, at: this.clock.now() });
+      this.#unreportedWrites.push({ bytes, revision: newestSeen.revision, completedAt: this.clock.now() });
     else this.#pendingBytes -= bytes;
   }
 
@@ -131,10 +131,10 @@ export class HistoryGuard {
     if (space === undefined) return;
     const { rewrittenBytes: bytes } = call;
     this.#pendingBytes += bytes;
-    this.#unreportedWrites.push({ bytes, revision: this.routing.newest.revision, at: this.clock.now() });
+    this.#unreportedWrites.push({ bytes, revision: this.routing.newest.revision, completedAt: this.clock.now() });
     if (space.historyBytes + this.#pendingBytes <= space.freeBytes - this.#pendingBytes) return;
     const [client, host] = writerNames(flowOfSender(call));
-    const prefix = this.#prefixes.of(call.key);
+    const prefix = this.#prefixes.nameOf(call.key);
     this.#recentByClient.add(client, prefix, bytes);
     if (host !== undefined) this.#recentByHost.add(host, prefix, bytes);
   }
@@ -145,7 +145,7 @@ export class HistoryGuard {
       write !== undefined;
       write = this.#unreportedWrites.peek()
     ) {
-      if (write.revision > revision && now - write.at < UNREPORTED_MS_MAX) return;
+      if (write.revision > revision && now - write.completedAt < UNREPORTED_MS_MAX) return;
       this.#pendingBytes -= write.bytes;
       this.#unreportedWrites.shift();
     }

@@ -1,7 +1,7 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import { KEY_BYTES_MAX } from "@quorate/mvcc";
 import { etcdserverpb, withOfferRequest } from "@quorate/protocol";
-import { statusOf } from "../../call/request-failure";
+import { toClientStatus } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import { testGateway } from "../../../testing/test-gateway";
 import { PROPOSAL_OVERHEAD_BYTES } from "../api-calls";
@@ -22,7 +22,7 @@ describe("KvApi", () => {
     const requestPut = { key: new Uint8Array(KEY_BYTES_MAX + 1) };
     const messages: string[] = [];
     const done = (outcome: CallOutcome): void =>
-      void messages.push(outcome.kind === "failed" ? statusOf(outcome.failure).message : "done");
+      void messages.push(outcome.kind === "failed" ? toClientStatus(outcome.failure).message : "done");
     gateway.kv.put(etcdserverpb.PutRequest.encode(requestPut).finish(), CONTEXT, done);
     gateway.kv.txn(etcdserverpb.TxnRequest.encode({ failure: [{ requestPut }] }).finish(), CONTEXT, done);
     time.advance(10);

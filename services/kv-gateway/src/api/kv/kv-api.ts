@@ -29,7 +29,7 @@ import type { Abandonable, ResponseCallback, ApiMethod, CallContext } from "../.
 import type { ResponseBudget } from "../answer-budget";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { unknownOutcome, type FailureCode, type RequestFailure } from "../../call/request-failure";
-import { comparedRangesOf, keptValuesOf } from "./hidden-work";
+import { countRangeCompares, countIgnoreValuePuts } from "./hidden-work";
 import type { HistoryGuard } from "./history-guard";
 import type { SliceOptions, SliceReader } from "./range-slices";
 import { touchesMany } from "../../routing/call-costs";
@@ -63,11 +63,11 @@ export interface KvApiDependencies {
   readonly responseBudget: ResponseBudget;
   readonly calls: ApiCalls;
   readonly proposer: ActorRef<WriteCall>;
-  readonly history: Pick<HistoryGuard, "refusalOf" | "isNearlyFull">;
+  readonly history: Pick<HistoryGuard, "checkWrite" | "isNearlyFull">;
   readonly readers: KvReaders;
   readonly maintenance: Pick<MaintenanceApi, "whenCompacted">;
   readonly clock: Clock;
-  readonly rates?: Pick<RateQuotas, "isOn" | "limits" | "refusalOfWrite">;
+  readonly rates?: Pick<RateQuotas, "isOn" | "limits" | "admitWrite">;
 }
 
 /**
@@ -132,7 +132,7 @@ export class KvApi implements SliceReader {
       long,
       needsSteps = false,
       inParts = false,
-      isForOffers: isJobPoll = false,
+      isJobPoll = false,
       serializable,
       takesLarge,
     }: SliceOptions,
@@ -211,8 +211,8 @@ export class KvApi implements SliceReader {
     call.request = request;
     call.clientBatch = context.batch;
     call.isIndependent = kind === "compact";
-    const ignoreValuePuts = request === undefined ? 0 : keptValuesOf(request);
-    call.assumedCost = request === undefined ? 0 : ASSUMED_COST * comparedRangesOf(request);
+    const ignoreValuePuts = request === undefined ? 0 : countIgnoreValuePuts(request);
+    call.assumedCost = request === undefined ? 0 : ASSUMED_COST * countRangeCompares(request);
     if (touchesMany(call)) call.assumedCostUnlessCheap = ASSUMED_COST;
     if (ignoreValuePuts > 0) {
       // A put with `ignore_value` stores a value again whose size is known only from the response. So its limits are checked as late as possible, when it is sent and the responses to earlier such puts have been counted.
@@ -232,8 +232,8 @@ export class KvApi implements SliceReader {
   #checkLimits(call: WriteCall, context: CallContext, addsData: boolean): RequestFailure | undefined {
     const { history, rates } = this.dependencies;
     return (
-      (addsData ? history.refusalOf(call, context) : undefined) ??
-      (rates?.isOn === true ? rates.refusalOfWrite(toPutOrTxnOp(call.request), context.caller) : undefined)
+      (addsData ? history.checkWrite(call, context) : undefined) ??
+      (rates?.isOn === true ? rates.admitWrite(toPutOrTxnOp(call.request), context.caller) : undefined)
     );
   }
 }

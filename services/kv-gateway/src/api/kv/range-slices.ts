@@ -1,6 +1,6 @@
 import { returnMemory } from "@quorate/base";
 import type { KeyRange, RangeRequest } from "@quorate/mvcc";
-import { DecodeError, etcdserverpb, rangePageOf, type RangeEnd, type RangePage } from "@quorate/protocol";
+import { DecodeError, etcdserverpb, splitRangeResponse, type RangeEnd, type RangePage } from "@quorate/protocol";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import type { Abandonable, CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
@@ -19,7 +19,7 @@ export interface SliceOptions {
   /** Whether the whole range is wanted in parts, instead of its first slice. Needs `needsSteps`. */
   readonly inParts?: boolean;
   /** Whether this is a poll for jobs by a worker of a queue. */
-  readonly isForOffers?: boolean;
+  readonly isJobPoll?: boolean;
   /** Whether one large slice is better than several smaller ones. */
   readonly takesLarge: boolean;
 }
@@ -123,7 +123,7 @@ export class RangeSlices implements Abandonable {
     }
     let page: RangePage;
     try {
-      page = rangePageOf(outcome.bytes);
+      page = splitRangeResponse(outcome.bytes);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       return this.#fail(definite("internal", error.message));

@@ -51,7 +51,7 @@ export class RecentWrites {
     prefixTotals.writes += 1;
   }
 
-  of(client: string, prefix: string): Written {
+  totalsFor(client: string, prefix: string): Written {
     const current = this.#current.get(client);
     const previous = this.#previous.get(client);
     const currentPrefix = current?.byPrefix.get(prefix);

@@ -1,4 +1,4 @@
-import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import * as fc from "fast-check";
 import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
@@ -45,7 +45,7 @@ function build(keys: number, keysAtOnce: number, largeAnswerBytesMax = 100_000, 
 
 function readable(bytes: Uint8Array) {
   const { header, kvs, more, count } = etcdserverpb.RangeResponse.decode(Uint8Array.from(bytes));
-  const keys = kvs.map(({ key }) => textOf(key!));
+  const keys = kvs.map(({ key }) => decodeUtf8(key!));
   return { revision: saturatingNumber(header!.revision!), keys, more, count: saturatingNumber(count) };
 }
 

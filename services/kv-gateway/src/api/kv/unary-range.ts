@@ -115,7 +115,7 @@ export class UnaryRange implements Abandonable {
       serializable: request.serializable,
       long: isLongRange(request),
       needsSteps: this.#needsSteps,
-      isForOffers: isShortOfferRequest(bytes, request),
+      isJobPoll: isShortOfferRequest(bytes, request),
       // While other responses wait for memory, this slice will probably be dropped and read again. So a small one is requested.
       takesLarge: this.#reservation !== undefined || !responseBudget.hasWaiting,
     };

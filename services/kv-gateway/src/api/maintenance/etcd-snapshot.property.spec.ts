@@ -1,12 +1,12 @@
 import { tmpdir } from "node:os";
-import { binaryString, hexOf } from "@quorate/base";
+import { binaryString, bytesToHex } from "@quorate/base";
 import {
   DatabaseReader,
   decodeLeaseRow,
   EtcdBucket,
   EtcdMeta,
-  readAtOf,
-  revisionOfKey,
+  readFromMemory,
+  parseRevisionKey,
   EtcdSnapshot,
   SpoolFile,
 } from "@quorate/etcd-data";
@@ -21,7 +21,7 @@ import {
 import { rangeRequest } from "../../../../../libs/mvcc/testing/requests";
 import { leaseCommands } from "../../../../../libs/state-machine/testing/lease-arbitraries";
 import { StateFixture } from "../../../../../libs/state-machine/testing/state-fixture";
-import { sectionsOf } from "../../../testing/encoded-state";
+import { splitIntoSections } from "../../../testing/encoded-state";
 
 const RUNS = Number(process.env["PROPERTY_RUNS"] ?? 100);
 
@@ -40,16 +40,16 @@ const OPTIONS = { directory: tmpdir(), sortBytesMax: 1000 };
 async function snapshotOf(state: StateFixture, rowsInSection: number): Promise<DatabaseReader> {
   await using file = await SpoolFile.create(OPTIONS.directory);
   await using snapshot = new EtcdSnapshot(OPTIONS, { file });
-  for (const section of sectionsOf(state.store, rowsInSection)) await snapshot.add([section]);
+  for (const section of splitIntoSections(state.store, rowsInSection)) await snapshot.add([section]);
   const bytes = await snapshot.end();
-  return new DatabaseReader({ readAt: readAtOf(await file.read(0, bytes)) });
+  return new DatabaseReader({ readAt: readFromMemory(await file.read(0, bytes)) });
 }
 
 /** Reads the keys at a revision from etcd's rows. */
 function readableIn(database: DatabaseReader, at: number): readonly unknown[] {
   const keys = new Map<string, unknown>();
   for (const { key, value } of database.bucket(EtcdBucket.KEY)!.rows()) {
-    const { main, isTombstone } = revisionOfKey(key)!;
+    const { main, isTombstone } = parseRevisionKey(key)!;
     if (main > at) break;
     const kv = decodeMessage("KeyValue", mvccpb.KeyValue, value);
     if (isTombstone) keys.delete(binaryString(kv.key));
@@ -70,7 +70,7 @@ function readableIn(database: DatabaseReader, at: number): readonly unknown[] {
 }
 
 function shown({ key, value, createRevision, modRevision, version, lease }: KeyValue): unknown {
-  return [hexOf(key), hexOf(value), createRevision, modRevision, version, lease];
+  return [bytesToHex(key), bytesToHex(value), createRevision, modRevision, version, lease];
 }
 
 describe("an etcd snapshot", () => {
@@ -113,10 +113,10 @@ describe("an etcd snapshot", () => {
           const meta = new Map(
             [...database.bucket(EtcdBucket.META)!.rows()].map(({ key, value }) => [binaryString(key), value]),
           );
-          const number = (name: Uint8Array): number => Number(`0x${hexOf(meta.get(binaryString(name))!)}`);
+          const number = (name: Uint8Array): number => Number(`0x${bytesToHex(meta.get(binaryString(name))!)}`);
           expect([number(EtcdMeta.CONSISTENT_INDEX), number(EtcdMeta.TERM)]).toEqual([index, term]);
           const compacted = meta.get(binaryString(EtcdMeta.FINISHED_COMPACTION));
-          expect(compacted && revisionOfKey(compacted)?.main).toBe(
+          expect(compacted && parseRevisionKey(compacted)?.main).toBe(
             compactRevision > 0 ? compactRevision : undefined,
           );
         },

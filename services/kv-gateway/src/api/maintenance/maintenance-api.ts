@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { ALARM_NAMES, etcdserverpb, headerRevisionOf, wireId } from "@quorate/protocol";
+import { ALARM_NAMES, etcdserverpb, decodeHeaderRevision, wireId } from "@quorate/protocol";
 import { isLearnerRole } from "@quorate/quorum";
 import type { Alarm } from "@quorate/state-machine";
 import type { NodeResponse, NodeStatus, RawMaintenanceQuery } from "@quorate/wire";
@@ -148,7 +148,7 @@ export class MaintenanceApi {
 
   #hash(query: RawMaintenanceQuery, context: CallContext, done: ResponseCallback): undefined {
     const recordRevision: ResponseCallback = (outcome) => {
-      if (outcome.kind === "ok") this.newest.record(headerRevisionOf(outcome.bytes));
+      if (outcome.kind === "ok") this.newest.record(decodeHeaderRevision(outcome.bytes));
       done(outcome);
     };
     return this.sendQuery(query, context, recordRevision, this.newest.revision);

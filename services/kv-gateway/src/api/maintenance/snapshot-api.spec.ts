@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { concatBytes, systemClock, systemScheduler, utf8 } from "@quorate/base";
-import { DatabaseReader, EtcdBucket, readAtOf } from "@quorate/etcd-data";
+import { DatabaseReader, EtcdBucket, readFromMemory } from "@quorate/etcd-data";
 import { etcdserverpb } from "@quorate/protocol";
 import { decodeBackupRequest, encodeSnapshotGone, type BackupRequest } from "@quorate/wire";
 import { putRequest } from "../../../../../libs/mvcc/testing/requests";
@@ -13,7 +13,7 @@ import { NodeQueries } from "../../routing/node-queries";
 import type { RequestFailure } from "../../call/request-failure";
 import type { StreamCall } from "../../call/stream-method";
 import { memberId } from "../../../testing/bench";
-import { chunksOf } from "../../../testing/encoded-state";
+import { encodeTransferChunks } from "../../../testing/encoded-state";
 import { testGateway } from "../../../testing/test-gateway";
 
 const KEYS = 500;
@@ -46,7 +46,7 @@ function build(
       asked.push({ member, request });
       if (request.kind === "close" || reply === undefined) return;
       const { transfer, sequence } = request;
-      const chunks = held.get(transfer) ?? chunksOf(transfer, state.store, state.machine.position, 20);
+      const chunks = held.get(transfer) ?? encodeTransferChunks(transfer, state.store, state.machine.position, 20);
       held.set(transfer, chunks);
       const isHeld = options.responds?.(request) ?? true;
       node.publish(reply, (isHeld ? chunks[sequence] : undefined) ?? encodeSnapshotGone(transfer, sequence));
@@ -101,7 +101,7 @@ describe("Maintenance.Snapshot", () => {
         expect([Number(remainingBytes), version]).toEqual([left, "3.5.0"]);
       }
       expect(Number(messages.at(-1)!.remainingBytes)).toBe(0);
-      const reader = new DatabaseReader({ readAt: readAtOf(database) });
+      const reader = new DatabaseReader({ readAt: readFromMemory(database) });
       expect([...reader.bucket(EtcdBucket.KEY)!.rows()]).toHaveLength(KEYS);
       while (asked.at(-1)?.request.kind !== "close") await new Promise(setImmediate);
       stop();

@@ -1,7 +1,7 @@
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
 import { NODE_TIMEOUT_MS } from "../../routing/node-queries";
-import { definite, statusOf, type RequestFailure } from "../../call/request-failure";
+import { definite, toClientStatus, type RequestFailure } from "../../call/request-failure";
 import type { StreamMethod } from "../../call/stream-method";
 import { SnapshotStream, type SnapshotDependencies } from "./snapshot-stream";
 
@@ -71,7 +71,7 @@ export class SnapshotApi {
         : ({
             ...common,
             kind: "backup-failed",
-            text: `a snapshot for ${client} failed: ${statusOf(outcome).message}`,
+            text: `a snapshot for ${client} failed: ${toClientStatus(outcome).message}`,
           } as const);
     for (const member of directory.all)
       queries.timeline(member, { told: [event] }, NODE_TIMEOUT_MS, () => undefined);

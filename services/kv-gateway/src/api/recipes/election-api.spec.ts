@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { saturatingNumber, v3electionpb, wireId } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
@@ -49,7 +49,7 @@ class Bench extends RecipeBench {
     const observed = { received: [] as string[], reads: true, call: undefined as unknown as StreamCall };
     const send = (bytes: Uint8Array): boolean => {
       const { header, kv } = pb.LeaderResponse.decode(Uint8Array.from(bytes));
-      const [key, value] = [kv?.key, kv?.value].map((part) => textOf(part ?? new Uint8Array(0)));
+      const [key, value] = [kv?.key, kv?.value].map((part) => decodeUtf8(part ?? new Uint8Array(0)));
       observed.received.push(`${key}=${value}@${saturatingNumber(header?.revision ?? 0)}`);
       return observed.reads;
     };
@@ -100,10 +100,10 @@ describe("ElectionApi", () => {
     await bench.pass(1000);
     expect(second.response).toBeUndefined();
     await bench.awaitResponse(bench.resign(first));
-    expect(textOf(second.response!.leader!.key!)).toBe("e/2");
+    expect(decodeUtf8(second.response!.leader!.key!)).toBe("e/2");
     expect(saturatingNumber(second.response!.header!.revision!)).toBe(3); // the revision of its key, as in etcd
     const { kv } = await bench.awaitResponse(bench.leader());
-    expect([kv!.key, kv!.value].map((part) => textOf(part!))).toEqual(["e/2", "v2"]);
+    expect([kv!.key, kv!.value].map((part) => decodeUtf8(part!))).toEqual(["e/2", "v2"]);
   });
 
   it("overwrites the value of a lease that campaigns again", async () => {

@@ -8,7 +8,7 @@ import type { WatchApi } from "../watch/watch-api";
 import { contend, queueEntryId, withdraw, type ContendDependencies } from "./contend";
 import { LeaderObservation } from "./leader-observation";
 import type { RecipeCalls } from "./recipe-calls";
-import { RecipeError, leaseOf } from "./recipe-store";
+import { RecipeError, ensureLease } from "./recipe-store";
 import { wireHeader, wireKeyValue } from "./wire-messages";
 
 export interface ElectionApiDependencies extends ContendDependencies {
@@ -43,7 +43,7 @@ export class ElectionApi {
       CampaignRequest,
       async (request, caller) => {
         const { name, value } = request;
-        const lease = await leaseOf(signedId(request.lease) as LeaseId, store, caller);
+        const lease = await ensureLease(signedId(request.lease) as LeaseId, store, caller);
         const contendRequest = { name, lease, value, overwrites: true, lost: "not-elected" } as const;
         const { contender, joined: joinHeader } = await contend(contendRequest, dependencies, caller);
         const { key, createRevision } = contender;
@@ -55,7 +55,7 @@ export class ElectionApi {
     this.proclaim = calls.method("ProclaimRequest", ProclaimRequest, async ({ leader, value }, caller) => {
       const contender = toContender(leader);
       // As in etcd, a leader key without a lease gets a new one. Without a lease the value would stay for ever.
-      const lease = await leaseOf(contender.lease as LeaseId, store, caller);
+      const lease = await ensureLease(contender.lease as LeaseId, store, caller);
       const { header, succeeded } = await store.write(valueChange({ ...contender, lease }, value), caller);
       if (!succeeded) throw RecipeError.of("not-elected");
       return ProclaimResponse.encode({ header: wireHeader(header) }).finish();

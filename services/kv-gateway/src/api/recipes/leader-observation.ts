@@ -11,7 +11,7 @@ import { definite, type RequestFailure } from "../../call/request-failure";
 import type { StreamCall, StreamSink } from "../../call/stream-method";
 import type { WatchApi } from "../watch/watch-api";
 import { LeaderWatch, type ObservedEvent } from "./leader-watch";
-import { failureOf, TIMER_MS_MAX } from "./recipe-calls";
+import { toRequestFailure, TIMER_MS_MAX } from "./recipe-calls";
 import type { RecipeStore } from "./recipe-store";
 import { wireHeader, wireKeyValue } from "./wire-messages";
 
@@ -65,7 +65,7 @@ export class LeaderObservation implements StreamCall {
     this.#watch = new LeaderWatch(this.watch, this.context, (failure) => this.#end(failure));
     if (this.#isEnded) return;
     this.#observe(name, this.#watch).catch((error: unknown) => {
-      if (!this.#isEnded) this.#end(failureOf(error));
+      if (!this.#isEnded) this.#end(toRequestFailure(error));
     });
   }
 

@@ -1,9 +1,9 @@
 import { Deque } from "@quorate/base";
 import { WatchCompactedError, type KeyRange, type ResponseHeader } from "@quorate/client";
-import { keyValueOf, responseHeader, type LeaderEvent } from "@quorate/client/internal";
+import { toKeyValue, responseHeader, type LeaderEvent } from "@quorate/client/internal";
 import {
   decodeMessage,
-  quotaRefusalOf,
+  parseQuotaDetails,
   etcdserverpb,
   mvccpb,
   saturatingNumber,
@@ -41,8 +41,8 @@ export class LeaderWatch {
     private readonly failed: (failure: RequestFailure) => void,
   ) {
     // To its client, all watchers of an observer are one watch, which outlives the token.
-    const checkRange: WatchableRanges["refusalOfOpen"] = (range) =>
-      (this.#refusal ??= watchable?.refusalOfOpen(range));
+    const checkRange: WatchableRanges["checkOpenWatch"] = (range) =>
+      (this.#refusal ??= watchable?.checkOpenWatch(range));
     this.#stream = watch.open(
       {
         write: (response) => this.#receive(response),
@@ -52,7 +52,7 @@ export class LeaderWatch {
       requireLeader,
       undefined,
       undefined,
-      watchable && { ...watchable, refusalOfNew: checkRange, refusalOfOpen: checkRange },
+      watchable && { ...watchable, checkNewWatch: checkRange, checkOpenWatch: checkRange },
     );
   }
 
@@ -100,7 +100,7 @@ export class LeaderWatch {
       return false;
     }
     if (response.created && response.canceled) {
-      const quota = quotaRefusalOf(response.failureDetails);
+      const quota = parseQuotaDetails(response.failureDetails);
       this.failed({
         ...definite(quota ? "quota-exceeded" : "too-many-streams", response.cancelReason),
         quota,
@@ -111,7 +111,7 @@ export class LeaderWatch {
     if (response.canceled) this.#compactRevision = saturatingNumber(response.compactRevision);
     for (const { type, kv } of response.events) {
       if (kv == null) continue;
-      const keyValue = keyValueOf(kv);
+      const keyValue = toKeyValue(kv);
       const header = { ...responseHeader(response), revision: keyValue.modRevision };
       const isDelete = type === mvccpb.Event.EventType.DELETE;
       this.#events.push({ type: isDelete ? "delete" : "put", keyValue, header });

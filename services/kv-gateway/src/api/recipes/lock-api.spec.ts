@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb, saturatingNumber, v3lockpb, wireId } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
@@ -19,7 +19,7 @@ class Bench extends RecipeBench {
 }
 
 function keyOf({ response, failure }: TestCall<v3lockpb.LockResponse>): string | undefined {
-  return response === undefined ? failure : textOf(response.key);
+  return response === undefined ? failure : decodeUtf8(response.key);
 }
 
 describe("LockApi", () => {
@@ -33,7 +33,7 @@ describe("LockApi", () => {
   it("gives a free lock at once, with a key that has the lease in hexadecimal", async () => {
     await bench.grant(0xabcn);
     const { key, header } = await bench.awaitResponse(bench.lock(0xabcn));
-    expect(textOf(key)).toBe("m/abc");
+    expect(decodeUtf8(key)).toBe("m/abc");
     expect(saturatingNumber(header?.revision ?? 0)).toBe(bench.store.revision);
     expect(await bench.keys()).toEqual(["m/abc"]);
   });

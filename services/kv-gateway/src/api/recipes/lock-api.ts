@@ -4,7 +4,7 @@ import { signedId, v3lockpb } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
 import { contend, queueEntryId, type ContendDependencies } from "./contend";
 import type { RecipeCalls } from "./recipe-calls";
-import { leaseOf } from "./recipe-store";
+import { ensureLease } from "./recipe-store";
 import { wireHeader } from "./wire-messages";
 
 export interface LockApiDependencies extends ContendDependencies {
@@ -25,7 +25,7 @@ export class LockApi {
       "LockRequest",
       v3lockpb.LockRequest,
       async (request, caller) => {
-        const lease = await leaseOf(signedId(request.lease) as LeaseId, store, caller);
+        const lease = await ensureLease(signedId(request.lease) as LeaseId, store, caller);
         const { name } = request;
         const contendRequest = {
           name,

@@ -129,7 +129,7 @@ export class RecipeCalls {
     };
     run({ context, signal: call.signal }).then(
       (bytes) => settle(() => ({ kind: "ok", bytes })),
-      (error: unknown) => settle(() => ({ kind: "failed", failure: failureOf(error) })),
+      (error: unknown) => settle(() => ({ kind: "failed", failure: toRequestFailure(error) })),
     );
     return {
       abandon: () => {
@@ -145,7 +145,7 @@ export class RecipeCalls {
  *
  * @throws The error itself if it is a bug.
  */
-export function failureOf(error: unknown): RequestFailure {
+export function toRequestFailure(error: unknown): RequestFailure {
   if (error instanceof RecipeError) return error.failure;
   if (error instanceof DecodeError) return definite("internal", error.message);
   throw error;

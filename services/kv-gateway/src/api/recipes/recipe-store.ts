@@ -139,7 +139,7 @@ export class RecipeStore {
 }
 
 /** Returns the caller's lease, or grants one if it has none. */
-export async function leaseOf(lease: LeaseId, store: RecipeStore, caller: Caller): Promise<LeaseId> {
+export async function ensureLease(lease: LeaseId, store: RecipeStore, caller: Caller): Promise<LeaseId> {
   return lease === NO_LEASE ? store.grantLease(caller) : lease;
 }
 

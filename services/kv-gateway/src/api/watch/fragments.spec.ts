@@ -1,7 +1,7 @@
-import { fragmentsOf } from "./revision-answers";
+import { splitIntoFragments } from "./revision-answers";
 
 const sizes = (lengths: readonly number[], bytesMax: number): number[][] =>
-  fragmentsOf(
+  splitIntoFragments(
     lengths.map((length) => new Uint8Array(length)),
     bytesMax,
   ).map((part) => part.map(({ length }) => length));

@@ -1,21 +1,21 @@
 import { VirtualTime } from "@quorate/base";
 import type { NodeStatus } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
-import type { LeaderAt, LeaderReport } from "../../routing/leader-view";
+import type { LeaderTerm, LeaderReport } from "../../routing/leader-view";
 import type { NodeQueries } from "../../routing/node-queries";
 import { LeaderProbe } from "./leader-probe";
 
-const leaderAt = (member: bigint, term: number): LeaderAt => ({ member, term }) as unknown as LeaderAt;
+const leaderAt = (member: bigint, term: number): LeaderTerm => ({ member, term }) as unknown as LeaderTerm;
 
 /** A probe whose requests are answered by the test. */
 class Bench {
   readonly time = new VirtualTime();
-  readonly doubted: LeaderAt[] = [];
+  readonly doubted: LeaderTerm[] = [];
   readonly learned: LeaderReport[] = [];
   readonly asked: { readonly at: number; readonly respond: (status: NodeStatus | undefined) => void }[] = [];
   readonly tracker = {
     leader: leaderAt(1n, 5),
-    doubt: (suspect: LeaderAt) => void this.doubted.push(suspect),
+    doubt: (suspect: LeaderTerm) => void this.doubted.push(suspect),
     learn: (belief: LeaderReport) => void this.learned.push(belief),
   };
   readonly probe: LeaderProbe;

@@ -17,7 +17,7 @@ export type ResponseFormat =
 
 /** Encodes events without the other fields of their response. Returns one array for each fragment, or one for all events. */
 export function encodeEvents(events: readonly Uint8Array[], form: ResponseFormat): Uint8Array[] {
-  const runs = form.kind === "fragments" ? fragmentsOf(events, form.bytesMax) : [events];
+  const runs = form.kind === "fragments" ? splitIntoFragments(events, form.bytesMax) : [events];
   return runs.map(encodeWatchEvents).filter(({ length }) => length > 0);
 }
 
@@ -29,7 +29,7 @@ export class RevisionResponseBuilder {
   constructor(
     readonly form: ResponseFormat,
     private readonly bytes: number,
-    private readonly headOf: (fragment: boolean) => Uint8Array,
+    private readonly encodeHead: (fragment: boolean) => Uint8Array,
   ) {
     this.#missingBytes = bytes;
   }
@@ -44,8 +44,8 @@ export class RevisionResponseBuilder {
    *
    * @param encoded The next results of {@link encodeEvents}. For the format "whole": all of them.
    */
-  partsOf(encoded: readonly Uint8Array[]): WatchResponsePart[] {
-    const { form, headOf: encodeHead } = this;
+  buildParts(encoded: readonly Uint8Array[]): WatchResponsePart[] {
+    const { form, encodeHead } = this;
     if (form.kind === "whole") return [{ response: Buffer.concat([encodeHead(false), ...encoded]) }];
     return encoded.flatMap((events): WatchResponsePart[] => {
       const isFirst = this.#missingBytes === this.bytes;
@@ -63,7 +63,7 @@ export const HEAD_BYTES = 128;
 const EVENT_HEAD_BYTES = 6;
 
 /** Splits the events of a response into parts below `bytesMax`. A single larger event makes a part of its own. */
-export function fragmentsOf(events: readonly Uint8Array[], bytesMax: number): (readonly Uint8Array[])[] {
+export function splitIntoFragments(events: readonly Uint8Array[], bytesMax: number): (readonly Uint8Array[])[] {
   const parts: Uint8Array[][] = [];
   let part: Uint8Array[] = [];
   let bytes = HEAD_BYTES;

@@ -82,7 +82,7 @@ export class RevisionRelay {
     // A fan-out that has the revision in memory may send later revisions with it.
     const events = arrived.slice(0, this.#missingEvents);
     this.#missingEvents -= events.length;
-    const parts = builder.partsOf(encodeEvents(events, builder.form));
+    const parts = builder.buildParts(encodeEvents(events, builder.form));
     if (this.#missingEvents === 0 ? builder.missingBytes !== 0 : builder.missingBytes <= 0) return false;
     for (const part of parts) this.#waiting.push(part);
     return true;

@@ -514,7 +514,7 @@ describe("a watch stream under pressure", () => {
 
   it("serves an election's observer without room in memory", async () => {
     const { parts, time, fanout } = new Bench();
-    jest.spyOn(parts.gateway.clientMemory, "refusalOf").mockReturnValue("full");
+    jest.spyOn(parts.gateway.clientMemory, "findRefusal").mockReturnValue("full");
     const observer = new LeaderWatch(parts.gateway.watch, { requireLeader: false }, jest.fn());
     const next = observer.events({ start: utf8("a"), end: undefined }, 11).next();
     time.advance(20);

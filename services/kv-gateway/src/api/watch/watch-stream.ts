@@ -5,7 +5,7 @@ import { isEmptyRange, type KeyRange, type Revision } from "@quorate/mvcc";
 import { traceHeaders } from "@quorate/telemetry";
 import type { WatcherQuotas } from "@quorate/tokens";
 import {
-  hubBytesOf,
+  estimateWatcherBytes,
   PackedRange,
   type SeenRevision,
   type WatcherNumber,
@@ -24,9 +24,9 @@ import { SharedMessages } from "@quorate/grpc";
 import type { QuotaRefusal, FlowKey, WatchOrigin } from "@quorate/protocol";
 import {
   goErrorText,
-  identityOf,
+  toFailureIdentity,
   quotaExceeded,
-  statusOf,
+  toClientStatus,
   definite,
   type FailureCode,
   type RequestFailure,
@@ -36,7 +36,7 @@ import type { ResponseBudget } from "../answer-budget";
 import { LargeRevision } from "./large-revision";
 import { ProgressRequests } from "./progress-requests";
 import { RequestLine } from "./request-line";
-import { fragmentsOf, RevisionResponseBuilder, type ResponseFormat, type WatchResponsePart } from "./revision-answers";
+import { splitIntoFragments, RevisionResponseBuilder, type ResponseFormat, type WatchResponsePart } from "./revision-answers";
 import { RevisionRelay } from "./revision-relay";
 import { encodeSharedResponse } from "./shared-answers";
 import { inSequence, WaitingLine, type Wait } from "./waiting-line";
@@ -108,7 +108,7 @@ interface ClientWatcher {
   readonly fragment: boolean;
   readonly number: WatcherNumber;
   /** The store's revision when the watcher was created. `undefined` until then. */
-  createdAt: Revision | undefined;
+  createdAtRevision: Revision | undefined;
   /** The client has been sent all its events up to this revision. */
   reached: Revision;
   /** True if it was cancelled before its creation was confirmed. Both are confirmed, in this order. */
@@ -172,12 +172,12 @@ interface Refusal {
 }
 
 function etcdRefusal(failure: RequestFailure): Refusal {
-  return { failure, fields: { cancelReason: statusOf(failure).message } };
+  return { failure, fields: { cancelReason: toClientStatus(failure).message } };
 }
 
 /** Builds a refusal that etcd doesn't have. Only these carry the failure's name, so that all other responses stay as etcd's are. */
 function quorateRefusal(failure: RequestFailure): Refusal {
-  return { failure, fields: { ...etcdRefusal(failure).fields, failure: identityOf(failure) } };
+  return { failure, fields: { ...etcdRefusal(failure).fields, failure: toFailureIdentity(failure) } };
 }
 
 /**
@@ -381,7 +381,7 @@ export class WatchStream {
 
   #create(request: CreateRequest, overQuota: QuotaRefusal | undefined): void {
     const packed = PackedRange.of(request.range);
-    const forbidden = this.dependencies.watchable?.refusalOfNew(request.range);
+    const forbidden = this.dependencies.watchable?.checkNewWatch(request.range);
     const refusal =
       this.#validateCreate(request, forbidden) ??
       (overQuota && quorateRefusal(quotaExceeded(overQuota))) ??
@@ -408,7 +408,7 @@ export class WatchStream {
       progressNotify,
       fragment,
       number,
-      createdAt: undefined,
+      createdAtRevision: undefined,
       reached: Math.max(0, startRevision - 1) as Revision,
       isCanceled: false,
       cancelReason: undefined,
@@ -417,7 +417,7 @@ export class WatchStream {
       large: undefined,
     };
     this.#trackMemory(watcherMemory(packed));
-    this.#trackExpectedMemory(hubBytesOf(packed));
+    this.#trackExpectedMemory(estimateWatcherBytes(packed));
     this.#byId.set(watcher.watchId, watcher);
     this.#byNumber.set(number, watcher);
     this.#creates.push({ kind: "watcher", watcher });
@@ -438,7 +438,7 @@ export class WatchStream {
 
   #checkMemory(range: PackedRange): Refusal | undefined {
     const { isOwn: isInternal, flow } = this.options;
-    const text = isInternal ? undefined : this.dependencies.memory?.refusalOf(flow, watcherMemory(range));
+    const text = isInternal ? undefined : this.dependencies.memory?.findRefusal(flow, watcherMemory(range));
     return text === undefined ? undefined : quorateRefusal(definite("too-many-streams", text));
   }
 
@@ -457,11 +457,11 @@ export class WatchStream {
   #cancelForbidden(): void {
     for (const watcher of [...this.#byId.values()]) {
       if (watcher.isCanceled) continue;
-      const forbidden = this.dependencies.watchable?.refusalOfOpen(watcher.spec.range.unpacked());
+      const forbidden = this.dependencies.watchable?.checkOpenWatch(watcher.spec.range.unpacked());
       if (forbidden === undefined) continue;
       watcher.isCanceled = true;
       watcher.cancelReason = formatCancelReason(forbidden);
-      if (watcher.createdAt !== undefined) this.#finishCancel(watcher);
+      if (watcher.createdAtRevision !== undefined) this.#finishCancel(watcher);
     }
     this.#flush();
   }
@@ -476,7 +476,7 @@ export class WatchStream {
   #cancel(watchId: bigint): void {
     const watcher = this.#byId.get(watchId);
     if (watcher === undefined || watcher.isCanceled) return;
-    if (watcher.createdAt === undefined) {
+    if (watcher.createdAtRevision === undefined) {
       watcher.isCanceled = true; // confirmed later, since the creation must be confirmed first
       return;
     }
@@ -543,9 +543,9 @@ export class WatchStream {
     if (watcher === undefined) return; // it was cancelled
     switch (item.kind) {
       case "created":
-        watcher.createdAt = item.revision;
+        watcher.createdAtRevision = item.revision;
         watcher.reached = (item.next - 1) as Revision;
-        this.#trackExpectedMemory(-hubBytesOf(watcher.spec.range));
+        this.#trackExpectedMemory(-estimateWatcherBytes(watcher.spec.range));
         watcher.span?.end(undefined, item.revision);
         watcher.span = undefined;
         return this.#respondToCreates();
@@ -567,7 +567,7 @@ export class WatchStream {
     const { revision } = this.#connection;
     if (revision === 0) return;
     for (let next = this.#creates.peek(); next !== undefined; next = this.#creates.peek()) {
-      if (next.kind === "watcher" && next.watcher.createdAt === undefined) break;
+      if (next.kind === "watcher" && next.watcher.createdAtRevision === undefined) break;
       this.#creates.shift();
       if (next.kind === "refused") {
         this.#queueResponse({
@@ -580,7 +580,7 @@ export class WatchStream {
         continue;
       }
       // Not the current revision: clients may resume from this one, and later events haven't been sent yet.
-      const { watchId, createdAt = revision } = next.watcher;
+      const { watchId, createdAtRevision: createdAt = revision } = next.watcher;
       this.#queueResponse({ watchId, revision: createdAt, created: true });
       if (next.watcher.isCanceled) this.#finishCancel(next.watcher);
     }
@@ -669,7 +669,7 @@ export class WatchStream {
     );
     if (large.mustBeReadAgain) this.#outputQueue.push({ relay: this.#relay(spec, large, builder) });
     else {
-      for (const part of builder.partsOf(large.take())) this.#outputQueue.push(part);
+      for (const part of builder.buildParts(large.take())) this.#outputQueue.push(part);
       const timer = this.dependencies.clock.setTimer(UNREAD_TIMEOUT_MS, () => large.release());
       this.#outputQueue.push({ sent: large, timer });
     }
@@ -689,7 +689,7 @@ export class WatchStream {
   }
 
   #respondInFragments({ watchId }: ClientWatcher, revision: Revision, events: readonly Uint8Array[]): void {
-    const parts = fragmentsOf(events, this.options.fragmentBytes);
+    const parts = splitIntoFragments(events, this.options.fragmentBytes);
     parts.forEach((part, index) => {
       this.#queueResponse({ watchId, revision, events: part, fragment: index < parts.length - 1 });
     });
@@ -701,7 +701,7 @@ export class WatchStream {
     if (numbers.length === 0) {
       if (this.#progress?.onResponse(revision) === false) return;
       if (
-        ![...this.#byNumber.values()].every((watcher) => watcher.createdAt !== undefined && hasBegun(watcher))
+        ![...this.#byNumber.values()].every((watcher) => watcher.createdAtRevision !== undefined && hasBegun(watcher))
       )
         return;
       if (this.#byNumber.size > 0) this.#queueResponse({ watchId: NO_WATCH_ID, revision });
@@ -720,7 +720,7 @@ export class WatchStream {
     this.#progressTimer = this.dependencies.clock.setTimer(this.options.progressNotifyMs, () => {
       this.#progressTimer = undefined;
       const notified = [...this.#byNumber.values()].filter(({ progressNotify }) => progressNotify);
-      const idle = notified.filter((watcher) => watcher.createdAt !== undefined && !watcher.isActive);
+      const idle = notified.filter((watcher) => watcher.createdAtRevision !== undefined && !watcher.isActive);
       for (const watcher of notified) watcher.isActive = false;
       if (idle.length > 0) this.#connection.progress(idle.map(({ number }) => number));
       if (notified.length > 0) this.#startProgress();
@@ -793,7 +793,7 @@ function queuedRequestBytes(request: WatchRequest): number {
 
 /** Formats a cancel reason as a Go client prints the error. Go clients log in again when they find etcd's complete text. */
 function formatCancelReason(refusal: FailureCode): string {
-  return goErrorText(statusOf(definite(refusal)));
+  return goErrorText(toClientStatus(definite(refusal)));
 }
 
 function release({ sent, timer }: { readonly sent: LargeRevision; readonly timer: Timer }): void {

@@ -8,7 +8,7 @@ import {
 } from "@quorate/http-server";
 import {
   isEncryptedUrl,
-  tlsOptionsOf,
+  toTlsOptions,
   tlsWarnings,
   withPort,
   type AutoTlsSettings,
@@ -179,7 +179,7 @@ export class ClientPorts {
       ...dependencies,
       methods,
       http: access.guard(http),
-      admitsPage: (headers, isEncrypted) => access.refusalOf({ headers }, isEncrypted) === undefined,
+      admitsPage: (headers, isEncrypted) => access.findRefusal({ headers }, isEncrypted) === undefined,
     });
     this.#servers.push(server);
     const opened: string[] = [];
@@ -187,7 +187,7 @@ export class ClientPorts {
       const port = await ClientPort.listen(
         {
           url: sameAddress[0]!,
-          tls: sameAddress.some(isEncryptedUrl) ? (this.#tls ??= tlsOptionsOf(this.options)) : undefined,
+          tls: sameAddress.some(isEncryptedUrl) ? (this.#tls ??= toTlsOptions(this.options)) : undefined,
           plain: !sameAddress.every(isEncryptedUrl),
           limits,
         },

@@ -6,7 +6,7 @@ import { connect, getCiphers, type ConnectionOptions, type TLSSocket } from "nod
 import {
   checkTlsSettings,
   TLS_SETTINGS,
-  tlsOptionsOf,
+  toTlsOptions,
   tlsWarnings,
   type TlsSettings,
 } from "@quorate/options";
@@ -49,7 +49,7 @@ describe("a client port with TLS", () => {
     };
     port = await testPort(
       { http1: take("http1") as never, http2: take("http2") as never },
-      { tls: tlsOptionsOf({ ...SETTINGS, ...settings }) },
+      { tls: toTlsOptions({ ...SETTINGS, ...settings }) },
     );
   }
 
@@ -144,7 +144,7 @@ describe("a client port with TLS", () => {
   });
 
   it("knows all suites that etcd accepts, except those that are too weak", () => {
-    const { ciphers } = tlsOptionsOf({ ...SETTINGS, cipherSuites: ETCD_SUITES })!;
+    const { ciphers } = toTlsOptions({ ...SETTINGS, cipherSuites: ETCD_SUITES })!;
     const offered = ciphers!.split(":");
     for (const name of offered) expect(getCiphers()).toContain(name.toLowerCase());
     const { schema } = TLS_SETTINGS.cipherSuites;
@@ -211,17 +211,17 @@ describe("tlsOptionsOf with --auto-tls", () => {
       listenClientHttpUrls: ["https://[::1]:8080"],
       advertiseClientUrls: ["https://m1.example:2379"],
     };
-    const { pair } = tlsOptionsOf({ ...settings, ...urls })!;
+    const { pair } = toTlsOptions({ ...settings, ...urls })!;
     expect(new X509Certificate(pair!.cert).subjectAltName).toBe(
       "IP Address:0.0.0.0, IP Address:0:0:0:0:0:0:0:1, DNS:m1.example",
     );
   });
 
   it("still requires client certificates", () => {
-    expect(tlsOptionsOf({ ...settings, trustedCaFile: "x" })?.clientCertificates).toBe(true);
+    expect(toTlsOptions({ ...settings, trustedCaFile: "x" })?.clientCertificates).toBe(true);
   });
 
   it("prefers the certificate of --cert-file", () => {
-    expect(tlsOptionsOf({ ...SETTINGS, autoTls: true })).toEqual(tlsOptionsOf(SETTINGS));
+    expect(toTlsOptions({ ...SETTINGS, autoTls: true })).toEqual(toTlsOptions(SETTINGS));
   });
 });

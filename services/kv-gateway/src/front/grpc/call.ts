@@ -9,7 +9,7 @@ import {
   GrpcCode,
   type GrpcStatus,
   invalidTimeoutText,
-  timeoutMsOf,
+  parseGrpcTimeoutMs,
   firstValue,
 } from "@quorate/grpc";
 import {
@@ -21,12 +21,12 @@ import {
   type LargeRequests,
 } from "@quorate/memory";
 import { hostOf, flowOfSender, type Sender, operationNamed } from "@quorate/protocol";
-import { tokenOf } from "@quorate/tokens";
+import { parseAuthorization } from "@quorate/tokens";
 import {
   definite,
   type RequestFailure,
   grpcStatusOf,
-  identityOf,
+  toFailureIdentity,
   tooManyRequests,
   type FailureListener,
 } from "../../call/request-failure";
@@ -171,7 +171,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     if (failure !== undefined) {
       const status = grpcStatusOf(failure);
       this.dependencies.failed(this.options.name, status, failure.unknownOutcome, failure.traceparent);
-      return this.#finish({ ...status, ...identityOf(failure) }, undefined);
+      return this.#finish({ ...status, ...toFailureIdentity(failure) }, undefined);
     }
     this.#finish(this.#status, last);
   }
@@ -241,14 +241,14 @@ export const SEND_BYTES_MAX = 2 ** 31 - 1;
  *
  * @returns An error text if a header is malformed.
  */
-export function contextOf(headers: IncomingHttpHeaders): CallContext | string {
+export function parseGrpcContext(headers: IncomingHttpHeaders): CallContext | string {
   const timeout = firstValue(headers["grpc-timeout"]);
-  const timeoutMs = timeoutMsOf(timeout);
+  const timeoutMs = parseGrpcTimeoutMs(timeout);
   if (timeoutMs === undefined) return invalidTimeoutText(timeout);
   const requireLeader = headers["hasleader"] === "true";
   const traceparent = firstValue(headers["traceparent"]);
 
   // Some clients send it twice, and Node joins the two. etcd takes the first one.
-  const token = tokenOf(firstValue(headers["token"])?.split(",")[0] ?? headers.authorization);
+  const token = parseAuthorization(firstValue(headers["token"])?.split(",")[0] ?? headers.authorization);
   return { timeoutMs, requireLeader, responseBytesMax: SEND_BYTES_MAX, traceparent, token };
 }

@@ -1,4 +1,4 @@
-import { contextOf } from "./call";
+import { parseGrpcContext } from "./call";
 
 describe("headers of gRPC", () => {
   it.each([
@@ -7,22 +7,22 @@ describe("headers of gRPC", () => {
     ["2500000u", 2500],
     ["7m", 7],
   ])("read the timeout %s as %d ms", (header, timeoutMs) => {
-    expect(contextOf({ "grpc-timeout": header })).toMatchObject({ timeoutMs, requireLeader: false });
+    expect(parseGrpcContext({ "grpc-timeout": header })).toMatchObject({ timeoutMs, requireLeader: false });
   });
 
   it.each(["5", "S", "123456789S", "-1S", "1.5S"])("refuse a timeout of %s", (header) => {
-    expect(contextOf({ "grpc-timeout": header })).toBe(`invalid grpc-timeout: ${header}`);
+    expect(parseGrpcContext({ "grpc-timeout": header })).toBe(`invalid grpc-timeout: ${header}`);
   });
 
   it("carry the caller's terms: deadline, leader, token and trace", () => {
     const headers = { hasleader: "true", traceparent: "00-1-2-01", token: "t" };
-    expect(contextOf(headers)).toMatchObject({
+    expect(parseGrpcContext(headers)).toMatchObject({
       timeoutMs: Infinity,
       requireLeader: true,
       traceparent: "00-1-2-01",
       token: "t",
     });
-    expect(contextOf({ authorization: "Bearer t" })).toMatchObject({ token: "t" });
-    expect(contextOf({ token: "t, t" })).toMatchObject({ token: "t" });
+    expect(parseGrpcContext({ authorization: "Bearer t" })).toMatchObject({ token: "t" });
+    expect(parseGrpcContext({ token: "t, t" })).toMatchObject({ token: "t" });
   });
 });

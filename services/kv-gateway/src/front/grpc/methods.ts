@@ -1,5 +1,5 @@
 import { returnWhenSent, type ChunkPool } from "@quorate/base";
-import { type Http2Stream, MessageWriter, framed, prefixOf } from "@quorate/grpc";
+import { type Http2Stream, MessageWriter, framed, createPrefix } from "@quorate/grpc";
 import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
 import type { StreamMethod, StreamSink } from "../../call/stream-method";
@@ -35,7 +35,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
           if (parts !== undefined) return sendInParts(call, stream, bytes, parts);
           if (memoryHandle === undefined) return call.end(undefined, framed(bytes));
           call.begin();
-          stream.write(prefixOf(bytes.length + (chunks?.length ?? 0)));
+          stream.write(createPrefix(bytes.length + (chunks?.length ?? 0)));
           for (const chunk of [bytes, ...(chunks?.pieces ?? [])]) stream.write(chunk, returnWhenSent(chunk));
           call.end();
         });
@@ -69,7 +69,7 @@ function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, pa
         }
         begun = true;
         call.begin();
-        stream.write(prefixOf(length));
+        stream.write(createPrefix(length));
         stream.write(headerCopy);
       }
       const canSendMore = stream.write(part.content);

@@ -15,18 +15,18 @@ import {
   trailersOf,
   isGrpc,
 } from "@quorate/grpc";
-import { addressOf, type ClientOrigin, type RemoteEnd } from "../../call/client-origin";
+import { formatAddress, type ClientOrigin, type RemoteEnd } from "../../call/client-origin";
 import type { ApiMethods } from "../../operations/methods";
 import {
   definite,
   type RequestFailure,
   grpcStatusOf,
-  identityOf,
+  toFailureIdentity,
   type FailureListener,
 } from "../../call/request-failure";
 import type { CallMeter, CallMeters } from "../../middleware/metrics/call-meters";
 import type { LimitListener } from "../../middleware/limits/limit-counters";
-import { GrpcCall, contextOf } from "./call";
+import { GrpcCall, parseGrpcContext } from "./call";
 import { streamGrpcMethod, unaryGrpcMethod, type GrpcMethod } from "./methods";
 import type { SlowReaders } from "../../middleware/limits/slow-readers";
 
@@ -123,7 +123,7 @@ export class GrpcServer implements AsyncDisposable {
     };
     const session = new Http2Connection(options, { socket, clock, chunks: this.#chunks });
     const certifiedName = this.options.clientCertAuth === true ? certifiedNameOf(socket) : undefined;
-    this.#begin(session, isEncrypted, certifiedName, addressOf(socket as Duplex & RemoteEnd));
+    this.#begin(session, isEncrypted, certifiedName, formatAddress(socket as Duplex & RemoteEnd));
   }
 
   /** Takes no more calls, waits up to `graceMs` for running ones, then closes all connections. Idempotent. */
@@ -145,7 +145,7 @@ export class GrpcServer implements AsyncDisposable {
   }
 
   #add(name: string, run: GrpcMethod): void {
-    this.#methods.set(`/${name}`, { name, run, meter: this.dependencies.meters.ofRpc(name) });
+    this.#methods.set(`/${name}`, { name, run, meter: this.dependencies.meters.forRpc(name) });
   }
 
   #begin(
@@ -179,7 +179,7 @@ export class GrpcServer implements AsyncDisposable {
     const path = String(headers[":path"]);
     const method = this.#methods.get(path);
     if (method === undefined) return refuseCall(stream, this.#unimplemented(path));
-    const context = contextOf(headers);
+    const context = parseGrpcContext(headers);
     if (typeof context === "string") return refuseCall(stream, definite("unreadable-message", context));
     const { failed, incomplete: incompleteRequests, largeRequests } = this.dependencies;
     const { name, meter } = method;
@@ -227,7 +227,7 @@ function certifiedNameOf(socket: Duplex): string | undefined {
 
 function refuseCall(stream: Http2Stream, failure: RequestFailure): void {
   stream.respond(
-    { ...RESPONSE_HEADERS, ...trailersOf({ ...grpcStatusOf(failure), ...identityOf(failure) }) },
+    { ...RESPONSE_HEADERS, ...trailersOf({ ...grpcStatusOf(failure), ...toFailureIdentity(failure) }) },
     { endStream: true },
   );
   stream.resume();

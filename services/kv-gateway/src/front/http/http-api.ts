@@ -16,7 +16,7 @@ import { ALARM_NAMES } from "@quorate/protocol";
 import type { ApiMethods } from "../../operations/methods";
 import type { Gateway } from "../../gateway";
 import type { FailureListener } from "../../call/request-failure";
-import { alarmsOfCluster } from "../../monitoring/cluster-alarms";
+import { clusterWideAlarms } from "../../monitoring/cluster-alarms";
 import { HealthChecks, type MemberLife } from "../../monitoring/health-checks";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import { GatewayMetrics } from "../../monitoring/gateway-metrics";
@@ -101,7 +101,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
       if (member === undefined) return done([]);
       gateway.queries.status(member, NODE_TIMEOUT_MS, (status) => {
         const active =
-          status === undefined ? [] : alarmsOfCluster(status).map(({ type }) => ALARM_NAMES[type]);
+          status === undefined ? [] : clusterWideAlarms(status).map(({ type }) => ALARM_NAMES[type]);
         done(active, WITNESS_WARNINGS[status?.witness ?? ""]);
       });
     },

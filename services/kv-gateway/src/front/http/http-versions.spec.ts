@@ -1,4 +1,4 @@
-import { tlsOptionsOf } from "@quorate/options";
+import { toTlsOptions } from "@quorate/options";
 import { once } from "node:events";
 import { setImmediate as turn } from "node:timers/promises";
 import { testCertificate, testKey } from "@quorate/testing";
@@ -9,7 +9,7 @@ import { FakeStreams } from "../../../testing/fake-stream";
 import { TestHttpApi } from "../../../testing/test-http-api";
 import { VersionedClient, type HttpVersion } from "../../../testing/versioned-client";
 
-const TLS = tlsOptionsOf({
+const TLS = toTlsOptions({
   certFile: testCertificate("server"),
   keyFile: testKey("server"),
   clientCertAuth: false,

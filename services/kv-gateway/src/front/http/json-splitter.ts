@@ -1,4 +1,4 @@
-import { compactLast, textOf } from "@quorate/base";
+import { compactLast, decodeUtf8 } from "@quorate/base";
 
 /** The request stream isn't a sequence of JSON objects, or one of them is too large. */
 export class JsonStreamError extends Error {
@@ -94,7 +94,7 @@ export class JsonSplitter {
 
   #finishObject(last: Uint8Array): string {
     this.#buffer(last);
-    const text = textOf(this.#buffered.length === 1 ? last : Buffer.concat(this.#buffered));
+    const text = decodeUtf8(this.#buffered.length === 1 ? last : Buffer.concat(this.#buffered));
     this.#buffered = [];
     this.#bufferedBytes = 0;
     return text;

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { utf8 } from "@quorate/base";
-import { sendResponse, pathOf, type HttpHandler, type HttpRequest } from "@quorate/http-server";
+import { sendResponse, requestPath, type HttpHandler, type HttpRequest } from "@quorate/http-server";
 import type { PageCode } from "./page-code";
 
 const DECODER_PATH = "/web-ui-decoder.js";
@@ -56,7 +56,7 @@ function createWebUiHandler({ script, style, decoder }: PageCode): HttpHandler {
   };
   const decoderBytes = utf8(decoder);
   return (request, response) =>
-    pathOf(request) === DECODER_PATH
+    requestPath(request) === DECODER_PATH
       ? sendResponse(response, 200, "text/javascript; charset=utf-8", decoderBytes, headers)
       : sendResponse(response, 200, "text/html; charset=utf-8", html, headers);
 }
@@ -64,7 +64,7 @@ function createWebUiHandler({ script, style, decoder }: PageCode): HttpHandler {
 function isWebUiRequest(request: HttpRequest): boolean {
   const { method, headers } = request;
   if (method !== "GET" && method !== "HEAD") return false;
-  const path = pathOf(request);
+  const path = requestPath(request);
   return path === DECODER_PATH || (path === "/" && /text\/html/i.test(headers.accept ?? ""));
 }
 

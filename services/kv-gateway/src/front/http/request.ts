@@ -7,13 +7,13 @@ import {
   type LargeRequest,
   type LargeRequests,
 } from "@quorate/memory";
-import { tokenOf } from "@quorate/tokens";
-import { invalidTimeoutText, timeoutMsOf, firstValue } from "@quorate/grpc";
+import { parseAuthorization } from "@quorate/tokens";
+import { invalidTimeoutText, parseGrpcTimeoutMs, firstValue } from "@quorate/grpc";
 import { hostOf, flowOfSender } from "@quorate/protocol";
 import type { FailureListener } from "../../call/request-failure";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import type { CallContext } from "../../call/api-method";
-import { addressOf, type ClientOrigin } from "../../call/client-origin";
+import { formatAddress, type ClientOrigin } from "../../call/client-origin";
 
 /** The dependencies of all routes. */
 export interface RouteDependencies {
@@ -49,17 +49,17 @@ type RequestHead = Pick<HttpRequest, "headers" | "clientAddress" | "socket">;
  *
  * @returns An error text if a header is malformed.
  */
-export function contextOf(
+export function parseHttpContext(
   head: RequestHead,
   { isStrict, responseBytesMax }: RouteOptions = {},
 ): CallContext | string {
   const { headers } = head;
   const timeout = firstValue(headers["grpc-timeout"]);
-  const timeoutMs = timeoutMsOf(timeout);
+  const timeoutMs = parseGrpcTimeoutMs(timeout);
   if (timeoutMs === undefined) return invalidTimeoutText(timeout);
   const requireLeader = headers["grpc-metadata-hasleader"] === "true";
   const traceparent = firstValue(headers["traceparent"] ?? headers["grpc-metadata-traceparent"]);
-  const token = tokenOf(firstValue(headers["grpc-metadata-token"]) ?? headers.authorization);
+  const token = parseAuthorization(firstValue(headers["grpc-metadata-token"]) ?? headers.authorization);
   const client: ClientOrigin = { protocol: "http", address: clientAddressOf(head) };
   const prefer = headers["prefer"];
   const prefersStrict = prefer !== undefined && PREFER_STRICT.test(String(prefer));
@@ -68,7 +68,7 @@ export function contextOf(
 }
 
 export function clientAddressOf({ clientAddress, socket }: RequestHead): string {
-  return clientAddress ?? addressOf(socket ?? {});
+  return clientAddress ?? formatAddress(socket ?? {});
 }
 
 /** The body, or the reason why there is none. `too-many`: too many bodies are incomplete. `gone`: the client has disconnected. */
@@ -103,7 +103,7 @@ export function awaitAdmission(
   };
   request.pause();
   response.on("close", () => largeRequests.leave(large));
-  largeRequests.enter(large, bytes, flowOfSender({ address: addressOf(request.socket ?? {}) }));
+  largeRequests.enter(large, bytes, flowOfSender({ address: formatAddress(request.socket ?? {}) }));
 }
 
 /**

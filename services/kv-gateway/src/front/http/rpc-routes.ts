@@ -1,4 +1,4 @@
-import { pageHandler, pathOf, type HttpHandler, type HttpResponse } from "@quorate/http-server";
+import { pageHandler, requestPath, type HttpHandler, type HttpResponse } from "@quorate/http-server";
 import { GrpcCode } from "@quorate/grpc";
 import { declaredRpcs, type DeclaredRpc, operationNamed } from "@quorate/protocol";
 import { definite } from "../../call/request-failure";
@@ -62,7 +62,7 @@ export function apiHandler(
 ): HttpHandler {
   const servePage = pageHandler(pages);
   return (request, response) => {
-    const path = normalizePath(pathOf(request));
+    const path = normalizePath(requestPath(request));
     if (!path.startsWith("/v3/") || request.method === "OPTIONS") return servePage(request, response);
     const rpc = rpcs.get(path);
     if (rpc === undefined) {

@@ -12,11 +12,11 @@ import {
   type RpcSchema,
 } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
-import { definite, type RequestFailure, statusOf } from "../../call/request-failure";
+import { definite, type RequestFailure, toClientStatus } from "../../call/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
 import type { CallMeter } from "../../middleware/metrics/call-meters";
 import { beginStream, httpStatusOf } from "./answer";
-import { clientAddressOf, contextOf, type RouteDependencies } from "./request";
+import { clientAddressOf, parseHttpContext, type RouteDependencies } from "./request";
 import { JsonSplitter, JsonStreamError } from "./json-splitter";
 
 /** How long a client may still send after the stream ended, in milliseconds. */
@@ -40,7 +40,7 @@ export function streamRoute(
   { failed, meters, bodyBytesMax, incomplete: incompleteRequests }: RouteDependencies,
 ): HttpHandler {
   const schema = rpcSchemaOf(name);
-  const meter = meters.ofRpc(name);
+  const meter = meters.forRpc(name);
   return (request, response) => {
     const ended = (status: GrpcStatus): void => {
       openStreams.delete(stream);
@@ -92,7 +92,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
   open(method: StreamMethod): void {
     const { request, response } = this;
     response.on("close", () => this.#onDisconnect());
-    const context = contextOf(request);
+    const context = parseHttpContext(request);
     if (typeof context === "string") return this.end(definite("malformed", context));
     this.#json = context.json;
     const call = method(context, this);
@@ -133,7 +133,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
 
   end(failure?: RequestFailure): void {
     if (!this.#open) return;
-    const status = failure === undefined ? { code: GrpcCode.OK, message: "" } : statusOf(failure);
+    const status = failure === undefined ? { code: GrpcCode.OK, message: "" } : toClientStatus(failure);
     this.#close(status);
     const { response } = this;
     if (!response.headersSent) beginStream(response, httpStatusOf(status));

@@ -6,16 +6,16 @@ import { type ApiMethod, limited, fail } from "../../call/api-method";
 import { jsonMethod } from "../../call/json-method";
 import type { JsonText } from "../../call/json-text";
 import {
-  identityOf,
+  toFailureIdentity,
   definite,
-  statusOf,
+  toClientStatus,
   tooManyRequests,
   type FailureListener,
 } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import { metered } from "../../middleware/metrics/call-meters";
 import { sendError, beginStream } from "./answer";
-import { awaitAdmission, contextOf, readBody, type RouteDependencies, type RouteOptions } from "./request";
+import { awaitAdmission, parseHttpContext, readBody, type RouteDependencies, type RouteOptions } from "./request";
 
 /**
  * Serves one method by `POST` with JSON. The content type is ignored, because command-line tools send different ones.
@@ -25,15 +25,15 @@ import { awaitAdmission, contextOf, readBody, type RouteDependencies, type Route
 export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteDependencies): HttpHandler {
   const { failed, meters, bodyBytesMax, messageBytesMax, entriesMax, incomplete: incompleteRequests } = dependencies;
   const messages = { ...rpcSchemaOf(name), entriesMax, acceptsChunks: true };
-  const call = metered(jsonMethod(limited(method, messageBytesMax), messages), meters.ofRpc(name));
+  const call = metered(jsonMethod(limited(method, messageBytesMax), messages), meters.forRpc(name));
   const tooLarge = `http: request body larger than max (${bodyBytesMax} bytes)`;
   const rejectTooLarge = metered(
     (_request, _context, done) => fail(done, "message-too-large", tooLarge),
-    meters.ofRpc(name),
+    meters.forRpc(name),
   );
   const route: RouteOptions = { isStrict: operationNamed(name)?.isStrict, responseBytesMax: Infinity };
   const serve: HttpHandler = (request, response) => {
-    const context = contextOf(request, route);
+    const context = parseHttpContext(request, route);
     readBody(request, bodyBytesMax, incompleteRequests, (body) => {
       const done = (outcome: CallOutcome): void => sendOutcome(response, name, outcome, failed);
       if (body === "gone") return;
@@ -59,10 +59,10 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
 function sendOutcome(response: HttpResponse, name: string, outcome: CallOutcome, failed: FailureListener): void {
   if (outcome.kind === "ok" && outcome.json !== undefined) return sendText(response, outcome.json);
   if (outcome.kind === "ok") return sendJson(response, 200, outcome.bytes);
-  const status = statusOf(outcome.failure);
+  const status = toClientStatus(outcome.failure);
   failed(name, status, outcome.failure.unknownOutcome, outcome.failure.traceparent);
   sendError(response, status, {
-    ...failureHeaders(identityOf(outcome.failure)),
+    ...failureHeaders(toFailureIdentity(outcome.failure)),
     ...(outcome.failure.unknownOutcome && { "Quorate-Outcome": "unknown" }),
   });
 }
@@ -84,6 +84,6 @@ function sendText(response: HttpResponse, json: JsonText): void {
 
 /** Responds with 408 and closes the connection: the rest of the body may still come, so it can't take another request. */
 function sendRequestTimeout(response: HttpResponse): void {
-  const status = statusOf(definite("malformed", "http: the request body did not arrive in time"));
+  const status = toClientStatus(definite("malformed", "http: the request body did not arrive in time"));
   sendError(response, status, { Connection: "close" }, 408);
 }

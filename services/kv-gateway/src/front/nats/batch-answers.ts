@@ -15,7 +15,7 @@ import {
   type ResponseCallback,
   type CallContext,
 } from "../../call/api-method";
-import { definite, identityOf, statusOf, type RequestFailure } from "../../call/request-failure";
+import { definite, toFailureIdentity, toClientStatus, type RequestFailure } from "../../call/request-failure";
 import type { ResponseMemoryHandle, CallOutcome } from "../../call/routed-call";
 import { flowOfCall } from "../../call/shares";
 
@@ -205,5 +205,5 @@ function lengthOf(chunk: Chunk): number {
 }
 
 export function toFailedResponse(failure: RequestFailure): BatchCallResult {
-  return { ok: false, ...statusOf(failure), unknownOutcome: failure.unknownOutcome, ...identityOf(failure) };
+  return { ok: false, ...toClientStatus(failure), unknownOutcome: failure.unknownOutcome, ...toFailureIdentity(failure) };
 }

@@ -1,4 +1,4 @@
-import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { decodeBatchResponse, encodeBatchRequest, etcdserverpb, type ApiService } from "@quorate/protocol";
 import { NotConnectedError, type RequestResult, type Transport } from "@quorate/transport";
 import { acceptAll, largeDeletion, responseAt } from "../../../testing/scripted-node";
@@ -241,7 +241,7 @@ describe("NatsApi", () => {
     const request = { key: "aw==", value: "dg==", lease: "0" };
     const response = await ask("kv", "put", utf8(JSON.stringify(request)), json);
     expect(response.headers["Content-Type"]).toBe("application/json");
-    expect(JSON.parse(textOf(response.payload))).toEqual({ header: { revision: "2" } });
+    expect(JSON.parse(decodeUtf8(response.payload))).toEqual({ header: { revision: "2" } });
     expect(PutRequest.decode(parts.nodes[0].proposals[0]!.commands[0]!.bytes)).toMatchObject({
       key: Buffer.from("k"),
       value: Buffer.from("v"),
@@ -260,13 +260,13 @@ describe("NatsApi", () => {
 
   it("lists members and shows the status, also for an empty request in JSON", async () => {
     const list = JSON.parse(
-      textOf((await ask("cluster", "memberlist", new Uint8Array(0), json)).payload),
+      decodeUtf8((await ask("cluster", "memberlist", new Uint8Array(0), json)).payload),
     ) as {
       members: { ID: string }[];
     };
     expect(list.members.map(({ ID }) => ID)).toEqual(["1", "2", "3"]);
     const status = JSON.parse(
-      textOf((await ask("maintenance", "status", new Uint8Array(0), json)).payload),
+      decodeUtf8((await ask("maintenance", "status", new Uint8Array(0), json)).payload),
     ) as object;
     expect(status).toMatchObject({ leader: "1", raftTerm: "5" });
   });
@@ -380,7 +380,7 @@ describe("NatsApi", () => {
       })),
     });
     const response = await ask("lease", "keepalive", utf8('{"ID":"7"}'), json);
-    expect(JSON.parse(textOf(response.payload))).toEqual({ ID: "7", TTL: "9" });
+    expect(JSON.parse(decodeUtf8(response.payload))).toEqual({ ID: "7", TTL: "9" });
     expect(parts.nodes[0].leaseRequests).toMatchObject([{ queries: [{ kind: "keep-alive", id: 7n }] }]);
   });
 });

@@ -14,25 +14,25 @@ import {
   serviceErrorHeaders,
 } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import { invalidTimeoutText, timeoutMsOf } from "@quorate/grpc";
+import { invalidTimeoutText, parseGrpcTimeoutMs } from "@quorate/grpc";
 import {
-  inboxOf,
+  callerFromReplySubject,
   SERVICE_NAME,
   SERVICE_QUEUE,
-  serviceOf,
+  parseServiceHeader,
   WRITE_STAMP_HEADER,
-  writeStampOf,
+  parseWriteSequence,
   type ApiService,
 } from "@quorate/protocol";
-import { tokenOf } from "@quorate/tokens";
+import { parseAuthorization } from "@quorate/tokens";
 import { PACED_BYTES_MIN, type ApiMethod, type CallContext } from "../../call/api-method";
 import {
   definite,
   type RequestFailure,
   publicTextOf,
   staleWrite,
-  statusOf,
-  identityOf,
+  toClientStatus,
+  toFailureIdentity,
   type FailureListener,
 } from "../../call/request-failure";
 import { isBudgeted, type CallOutcome } from "../../call/routed-call";
@@ -185,24 +185,24 @@ export class NatsApi {
     const traceparent = headerOf(message.headers, "traceparent");
     const requireLeader = headerOf(message.headers, "hasleader") === "true";
     const timeout = headerOf(message.headers, "grpc-timeout");
-    const timeoutMs = timeoutMsOf(timeout);
+    const timeoutMs = parseGrpcTimeoutMs(timeout);
     if (timeoutMs === undefined) {
       return this.#fail(name, caller, definite("malformed", invalidTimeoutText(timeout)));
     }
     const stampText = headerOf(message.headers, "quorate-write");
-    const stamp = stampText === undefined ? undefined : writeStampOf(stampText);
+    const stamp = stampText === undefined ? undefined : parseWriteSequence(stampText);
     if (stampText !== undefined && stamp === undefined)
       return this.#fail(name, caller, definite("malformed", `the header ${WRITE_STAMP_HEADER} is invalid`));
     // Each client's first write gets this response. So it counts as no call, and is neither audited nor limited.
     const epoch = stamp && this.own.epoch?.();
     if (epoch !== undefined && epoch !== stamp!.epoch) return this.#refuse(caller, staleWrite(epoch));
-    const token = tokenOf(headerOf(message.headers, "authorization"));
-    const service = serviceOf(headerOf(message.headers, "quorate-service"));
+    const token = parseAuthorization(headerOf(message.headers, "authorization"));
+    const service = parseServiceHeader(headerOf(message.headers, "quorate-service"));
     const { wholeBytesMax } = this.transport;
     const context: CallContext = {
       timeoutMs,
       requireLeader,
-      client: { protocol: "nats", address: inboxOf(caller.reply), service },
+      client: { protocol: "nats", address: callerFromReplySubject(caller.reply), service },
       json: json?.options,
       stamp,
       token,
@@ -252,19 +252,19 @@ export class NatsApi {
   }
 
   #fail(name: string, caller: NatsCaller, failure: RequestFailure): void {
-    this.failed(name, statusOf(failure), failure.unknownOutcome, failure.traceparent);
+    this.failed(name, toClientStatus(failure), failure.unknownOutcome, failure.traceparent);
     caller.countError(`${name}: ${publicTextOf(failure)}`);
     this.#refuse(caller, failure);
   }
 
   #refuse(caller: NatsCaller, failure: RequestFailure): void {
-    const status = statusOf(failure);
+    const status = toClientStatus(failure);
     const headers = {
       ...serviceErrorHeaders({
         code: status.code,
         message: headerText(status.message),
         unknownOutcome: failure.unknownOutcome,
-        ...identityOf(failure),
+        ...toFailureIdentity(failure),
       }),
       ...(status.retryMs !== undefined && { "Retry-After": retryAfter(status.retryMs) }),
     };

@@ -1,6 +1,6 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { headerOf } from "@quorate/transport";
 import { RecipeBench } from "../../../testing/recipe-bench";
 import { NO_LOGIN } from "../../../testing/test-methods";
@@ -44,7 +44,7 @@ async function start() {
   const responses = new Map<string, string>();
   client.subscribe("_INBOX.client.*", ({ subject, headers, payload }) => {
     open.delete(subject);
-    responses.set(subject, headerOf(headers, "nats-service-error") ?? textOf(payload));
+    responses.set(subject, headerOf(headers, "nats-service-error") ?? decodeUtf8(payload));
   });
   let calls = 0;
   const send = (method: string, fields: object): string => {

@@ -1,4 +1,4 @@
-import { OPERATIONS, operationAt } from "@quorate/protocol";
+import { OPERATIONS, operationForSubject } from "@quorate/protocol";
 import { definite, type RequestFailure } from "../../call/request-failure";
 
 /** Advice on how to get a smaller response, for the methods where that is possible. */
@@ -36,7 +36,7 @@ export function rangeTooLargeFailure(bytesMax: number): RequestFailure {
 
 /** True if no request to this subject changes anything, so that a failure is always definite. */
 function isRead(subject: string): boolean {
-  const name = operationAt(subject);
+  const name = operationForSubject(subject);
   return name !== undefined && OPERATIONS[name].audit === "read";
 }
 

@@ -1,4 +1,4 @@
-import { keyOfText } from "@quorate/inspection";
+import { parseKeyText } from "@quorate/inspection";
 import type { AuditKind } from "@quorate/protocol";
 import type { AuditedKey, AuditOutcome } from "./audit-entry";
 import { isSelected, selectPrefix, type KeySelection } from "./key-selection";
@@ -21,7 +21,7 @@ export class AuditFilter {
   constructor({ requests, exceptUsers, prefixes }: AuditFilterOptions) {
     this.#requests = new Set(requests);
     this.#exceptUsers = new Set(exceptUsers);
-    this.#prefixes = prefixes.map((prefix) => selectPrefix(keyOfText(prefix)));
+    this.#prefixes = prefixes.map((prefix) => selectPrefix(parseKeyText(prefix)));
   }
 
   wants(operation: string, kind: AuditKind, outcome: AuditOutcome, user: string | undefined): boolean {

@@ -1,4 +1,4 @@
-import { keyOfText } from "@quorate/inspection";
+import { parseKeyText } from "@quorate/inspection";
 import type { AuditEntry } from "./audit-entry";
 import { isSelected, selectKey, selectPrefix, type KeySelection } from "./key-selection";
 
@@ -28,8 +28,8 @@ const LEASE_OPERATIONS: ReadonlySet<string> = new Set(["LeaseGrant", "LeaseRevok
 export function entryMatcher(query: AuditQuery): (entry: AuditEntry) => boolean {
   const { key, prefix, user, denied, since } = query;
   const selections: KeySelection[] = [];
-  if (key !== undefined) selections.push(selectKey(keyOfText(key)));
-  if (prefix !== undefined) selections.push(selectPrefix(keyOfText(prefix)));
+  if (key !== undefined) selections.push(selectKey(parseKeyText(key)));
+  if (prefix !== undefined) selections.push(selectPrefix(parseKeyText(prefix)));
   const operation = query.operation?.toLowerCase();
   const leases = query.leases && new Set(query.leases);
   return (entry) => {

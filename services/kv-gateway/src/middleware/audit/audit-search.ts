@@ -35,7 +35,7 @@ export function searchAuditLog(path: string, query: AuditQuery): AuditSearchResu
       if (query.since !== undefined && fstatSync(file).mtime.toISOString() < query.since) continue;
       forEachLine(file, (line) => {
         if (line === "" || !mayMatch(line)) return;
-        const entry = entryOf(line);
+        const entry = parseAuditEntry(line);
         if (entry === undefined) unreadableLines += 1;
         else if (isMatch(entry)) matches.add(line);
       });
@@ -47,7 +47,7 @@ export function searchAuditLog(path: string, query: AuditQuery): AuditSearchResu
 }
 
 /** Parses a line. Returns `undefined` if it isn't a valid entry. */
-export function entryOf(line: string): AuditEntry | undefined {
+export function parseAuditEntry(line: string): AuditEntry | undefined {
   try {
     const entry = JSON.parse(line) as Partial<AuditEntry> | null;
     return typeof entry?.time === "string" && typeof entry.operation === "string"

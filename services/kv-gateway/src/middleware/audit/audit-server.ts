@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import { contained } from "@quorate/telemetry";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
@@ -74,7 +74,7 @@ export class AuditServer {
 
 function parseQuery(payload: Uint8Array): AuditQuery | undefined {
   try {
-    const query = JSON.parse(textOf(payload)) as AuditQuery;
+    const query = JSON.parse(decodeUtf8(payload)) as AuditQuery;
     return Number.isSafeInteger(query.limit) && query.limit > 0 ? query : undefined;
   } catch {
     return undefined;

@@ -40,12 +40,12 @@ import {
   decodeRangeRequest,
   decodeTxnRequest,
   decodeWatchRequest,
-  permissionOf,
-  quotaDefinitionOf,
-  rangeOf,
+  permissionFromWire,
+  quotaDefinitionFromWire,
+  keyRangeFromWire,
 } from "@quorate/wire";
 import type { AuditedKey, AuditedRequest, KeyAction } from "./audit-entry";
-import { keyTextOf } from "./key-text";
+import { formatAuditedKey } from "./key-text";
 
 /** How an operation appears in the audit log. Only what is named here can get into an entry. */
 export interface DescribedOperation {
@@ -60,7 +60,7 @@ export interface DescribedOperation {
   /** True if the response begins with etcd's header, which has the revision. */
   readonly hasHeader?: boolean;
   /** True: the parts of the request have entries of their own. It gets one itself only if it fails before them. */
-  readonly inParts?: true;
+  readonly hasPartEntries?: true;
   /**
    * How a stream is recorded. Without this field, it gets its entry when it ends.
    *
@@ -197,7 +197,7 @@ const OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
       const type = etcdserverpb.AuthRoleGrantPermissionRequest;
       const { name, perm } = decodeMessage("request", type, bytes);
       if (perm == null) return { details: truncateValues({ role: name }) };
-      const { access, key, rangeEnd } = permissionOf(perm);
+      const { access, key, rangeEnd } = permissionFromWire(perm);
       return { keys: [auditedKey("grant", { key, rangeEnd })], details: truncateValues({ role: name, access }) };
     },
   },
@@ -205,7 +205,7 @@ const OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
     describe: (bytes) => {
       const type = etcdserverpb.AuthRoleRevokePermissionRequest;
       const { role, key, rangeEnd } = decodeMessage("request", type, bytes);
-      return { keys: [auditedKey("revoke", rangeOf(key, rangeEnd))], details: truncateValues({ role }) };
+      return { keys: [auditedKey("revoke", keyRangeFromWire(key, rangeEnd))], details: truncateValues({ role }) };
     },
   },
 
@@ -230,7 +230,7 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
   /** Only over NATS. */
   "quorate.KV/Batch": {
     kind: "write",
-    inParts: true,
+    hasPartEntries: true,
     describe: (bytes) => ({
       keys: decodeBatchRequest(bytes).flatMap(({ kind, bytes: call }) => {
         return DESCRIBED_OPERATIONS[batchOperation(kind)]!.describe!(call, undefined).keys ?? [];
@@ -269,14 +269,14 @@ function leaderDetails({
  * @param range The keys as in etcd's requests.
  */
 export function auditedKey(action: KeyAction, { key, rangeEnd }: KeyRange): AuditedKey {
-  const { text, cut: truncated } = keyTextOf(key);
+  const { text, cut: truncated } = formatAuditedKey(key);
   const audited: AuditedKey = {
     do: action,
     key: text,
     ...(truncated && { keyBytes: truncated.bytes, keySha256: truncated.sha256 }),
   };
   if (rangeEnd === undefined || rangeEnd.length === 0) return audited;
-  const end = keyTextOf(rangeEnd);
+  const end = formatAuditedKey(rangeEnd);
   return {
     ...audited,
     end: end.text,
@@ -293,9 +293,9 @@ function putKey({ key, lease, ignoreLease }: PutRequest): AuditedKey {
 type TxnResult = Pick<etcdserverpb.TxnResponse.$Properties, "succeeded" | "responses">;
 
 function quotaDetails(request: quorate.api.v1.QuotaSetRequest.$Properties): Record<string, string> {
-  const { prefix, user, limits } = quotaDefinitionOf(request);
+  const { prefix, user, limits } = quotaDefinitionFromWire(request);
   return {
-    ...(user === "" ? { prefix: keyTextOf(prefix).text } : { name: user }),
+    ...(user === "" ? { prefix: formatAuditedKey(prefix).text } : { name: user }),
     ...Object.fromEntries(Object.entries(limits).map(([name, limit]) => [name, String(limit)])),
   };
 }

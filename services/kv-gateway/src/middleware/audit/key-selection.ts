@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
-import { afterPrefix, binaryString, bytesOfBinaryString } from "@quorate/base";
-import { keyOfText } from "@quorate/inspection";
+import { afterPrefix, binaryString, binaryStringToBytes } from "@quorate/base";
+import { parseKeyText } from "@quorate/inspection";
 import type { AuditedKey } from "./audit-entry";
 
 /** The range of keys that a filter selects. The bounds are binary strings, which sort like their bytes. */
@@ -27,7 +27,7 @@ export function selectPrefix(prefix: Uint8Array): KeySelection {
 
 /** True if the request named one of the selected keys, or a range with one of them. */
 export function isSelected(audited: AuditedKey, { start, end, sha256 }: KeySelection): boolean {
-  const from = binaryString(keyOfText(audited.key));
+  const from = binaryString(parseKeyText(audited.key));
   if (audited.end === undefined && audited.keySha256 !== undefined && sha256 !== undefined)
     return audited.keySha256 === sha256;
   const to = endOf(audited, from);
@@ -37,13 +37,13 @@ export function isSelected(audited: AuditedKey, { start, end, sha256 }: KeySelec
 /** Returns the exclusive end of an entry's range. A truncated key or end stands for all keys with that prefix, so a selection may include an entry too many, but misses none. */
 function endOf({ end, keySha256, endSha256 }: AuditedKey, from: string): string | undefined {
   if (end === undefined) return keySha256 === undefined ? `${from}\0` : prefixEnd(from);
-  const to = binaryString(keyOfText(end));
+  const to = binaryString(parseKeyText(end));
   if (to === NO_END) return undefined;
   return endSha256 === undefined ? to : prefixEnd(to);
 }
 
 /** Returns the first binary string after all that begin with `prefix`; `undefined` if there is none. */
 function prefixEnd(prefix: string): string | undefined {
-  const after = afterPrefix(bytesOfBinaryString(prefix));
+  const after = afterPrefix(binaryStringToBytes(prefix));
   return after && binaryString(after);
 }

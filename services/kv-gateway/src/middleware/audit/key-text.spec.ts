@@ -1,9 +1,9 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { hexOf, utf8 } from "@quorate/base";
-import { keyOfText, keyText } from "@quorate/inspection";
+import { bytesToHex, utf8 } from "@quorate/base";
+import { parseKeyText, keyText } from "@quorate/inspection";
 import * as fc from "fast-check";
-import { KEY_BYTES_MAX, keyTextOf } from "./key-text";
+import { KEY_BYTES_MAX, formatAuditedKey } from "./key-text";
 
 describe("the text of a key", () => {
   it.each([
@@ -25,13 +25,13 @@ describe("the text of a key", () => {
     const bytes = fc.oneof(fc.uint8Array({ maxLength: 40 }), fc.string({ unit: "binary" }).map(utf8));
     await fc.assert(
       fc.property(bytes, (key) => {
-        expect(hexOf(keyOfText(keyText(key)))).toBe(hexOf(key));
+        expect(bytesToHex(parseKeyText(keyText(key)))).toBe(bytesToHex(key));
       }),
     );
   });
 
   it("may have capital digits, and a percent sign that stands for itself", () => {
-    expect(hexOf(keyOfText("%FF%g0%%41%4"))).toBe(`ff${hexOf(utf8("%g0%A%4"))}`);
+    expect(bytesToHex(parseKeyText("%FF%g0%%41%4"))).toBe(`ff${bytesToHex(utf8("%g0%A%4"))}`);
   });
 
   it("is written and read for a million zero bytes in a heap that has no room for an object for each", () => {
@@ -48,8 +48,8 @@ describe("the text of a key", () => {
 
   it("is cut after 1 KiB, with the length and the hash of the whole key", () => {
     const key = new Uint8Array(KEY_BYTES_MAX + 1).fill(0x61);
-    expect(keyTextOf(key.subarray(1))).toEqual({ text: "a".repeat(KEY_BYTES_MAX) });
-    expect(keyTextOf(key)).toEqual({
+    expect(formatAuditedKey(key.subarray(1))).toEqual({ text: "a".repeat(KEY_BYTES_MAX) });
+    expect(formatAuditedKey(key)).toEqual({
       text: "a".repeat(KEY_BYTES_MAX),
       cut: { bytes: 1025, sha256: "4a82297889eb505cf6b5cbdf69977afab4632d6557539782f657bd7dc78091a5" },
     });

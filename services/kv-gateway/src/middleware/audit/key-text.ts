@@ -13,7 +13,7 @@ export interface KeyText {
 }
 
 /** Formats a key for an entry, truncated after {@link KEY_BYTES_MAX}. */
-export function keyTextOf(key: Uint8Array): KeyText {
+export function formatAuditedKey(key: Uint8Array): KeyText {
   if (key.length <= KEY_BYTES_MAX) return { text: keyText(key) };
   return {
     text: keyText(key.subarray(0, KEY_BYTES_MAX)),

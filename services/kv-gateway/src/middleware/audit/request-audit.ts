@@ -1,5 +1,5 @@
 import type { KeyRange } from "@quorate/mvcc";
-import { DecodeError, headerRevisionOf, type AuditKind } from "@quorate/protocol";
+import { DecodeError, decodeHeaderRevision, type AuditKind } from "@quorate/protocol";
 import { contained, telemetryFailed, traceIdsOf } from "@quorate/telemetry";
 import type { Abandonable, ApiMethod, CallContext, CallObserver } from "../../call/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
@@ -55,7 +55,7 @@ export class RequestAudit {
   stream(name: string, method: StreamMethod): StreamMethod {
     const operation = findOperation(name);
     if (operation === undefined) return method;
-    const streamed = operation.streams === "requests" ? { ...operation, inParts: true as const } : operation;
+    const streamed = operation.streams === "requests" ? { ...operation, hasPartEntries: true as const } : operation;
     return (context, sink) => {
       if (this.#mustRefuse(operation, NO_REQUEST)) {
         sink.end(definite("audit-log-behind"));
@@ -171,7 +171,7 @@ class AuditedCall implements CallObserver {
 
   onOutcome(request: Uint8Array, outcome: CallOutcome): void {
     if (outcome.kind === "failed") return this.ended(request, outcome.failure);
-    if (this.#isFinished || this.operation.inParts === true) return;
+    if (this.#isFinished || this.operation.hasPartEntries === true) return;
     this.#isFinished = true;
     const { bytes, parts } = outcome;
     this.#finish(request, { outcome: "ok" }, bytes, parts === undefined);
@@ -185,7 +185,7 @@ class AuditedCall implements CallObserver {
   }
 
   ended(request: Uint8Array, failure: RequestFailure | undefined): void {
-    if (this.#isFinished || (this.operation.inParts === true && (failure === undefined || this.#hasParts)))
+    if (this.#isFinished || (this.operation.hasPartEntries === true && (failure === undefined || this.#hasParts)))
       return;
     this.#isFinished = true;
     this.#finish(request, failure === undefined ? { outcome: "ok" } : toAuditResult(failure));
@@ -193,7 +193,7 @@ class AuditedCall implements CallObserver {
 
   /** Called when the caller stops waiting. Its request may have been carried out. */
   left(request: Uint8Array): void {
-    if (this.#isFinished || this.operation.inParts === true) return;
+    if (this.#isFinished || this.operation.hasPartEntries === true) return;
     this.#isFinished = true;
     this.#finish(request, { outcome: "unknown", error: "caller-left" });
   }
@@ -229,7 +229,7 @@ class AuditedCall implements CallObserver {
         return;
       const request = describe();
       if (!filter.wantsKeys(request.keys)) return;
-      const revision = response !== undefined && operation.hasHeader === true ? headerRevisionOf(response) : 0;
+      const revision = response !== undefined && operation.hasHeader === true ? decodeHeaderRevision(response) : 0;
       this.#write(request, revision, result);
     } catch (error) {
       // A request that can't be decoded can't be described, and it had no effect.
@@ -253,7 +253,7 @@ class AuditedCall implements CallObserver {
       ...(user !== undefined && { user }),
       ...client,
       operation: operation.name,
-      ...(parent !== undefined && parent.operation.inParts !== true && { within: parent.operation.name }),
+      ...(parent !== undefined && parent.operation.hasPartEntries !== true && { within: parent.operation.name }),
       ...request,
       ...(revision > 0 && { revision }),
       outcome,

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, equalBytes, type ActorRef, type Clock, type Timer, messageOf } from "@quorate/base";
 import { AccessControl, authVersionOf, decodeAuth } from "@quorate/auth";
-import { counterOf, decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/protocol";
+import { toSafeCounter, decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/protocol";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberDirectory } from "../../routing/member-directory";
@@ -133,7 +133,7 @@ export class AuthView {
    *
    * @param isRevisionHidden True if no client gets the header.
    */
-  atAnyMember(done: AuthCallback, isRevisionHidden = false): void {
+  readAtAnyMember(done: AuthCallback, isRevisionHidden = false): void {
     this.#read("serializable", this.requestTimeoutMs, done, { isUnseen: isRevisionHidden });
   }
 
@@ -233,7 +233,7 @@ export class AuthView {
             quotaDigest,
           } = decodeMessage("AuthState", quorate.internal.v1.AuthState, outcome.bytes);
           this.clusterId = unsignedId(header?.clusterId ?? 0);
-          if (quotaDigest != null) this.onQuotaDigest?.(counterOf(quotaDigest, "quota_digest"));
+          if (quotaDigest != null) this.onQuotaDigest?.(toSafeCounter(quotaDigest, "quota_digest"));
           const cached = equalBytes(row, this.#encodedState) ? this.#access : undefined;
           received = { access: cached ?? new AccessControl(decodeAuth(row)), row, header: header ?? {} };
         } catch (error) {

@@ -4,7 +4,7 @@ import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
 import type { Login } from "./login";
-import { failureFor, freshnessOf, refusalOf, type Freshness, type LoggedIn } from "./permissions";
+import { failureFor, requiredFreshness, checkPermission, type Freshness, type AuthenticatedCaller } from "./permissions";
 
 /** A member's errors that may only mean that this gateway doesn't know the newest users and roles. */
 const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([
@@ -52,7 +52,7 @@ class GuardedCall implements Abandonable {
       this.#call = this.method(this.fields.request, context, this.fields.done);
       return;
     }
-    this.#check(freshnessOf(this.permission));
+    this.#check(requiredFreshness(this.permission));
   }
 
   abandon(): void {
@@ -69,10 +69,10 @@ class GuardedCall implements Abandonable {
   #check(freshness: Freshness): void {
     this.#freshness = freshness;
     const { login, context } = this.fields;
-    login.of(context, freshness, (result) => this.#run(result));
+    login.identify(context, freshness, (result) => this.#run(result));
   }
 
-  #run(result: LoggedIn | RequestFailure): void {
+  #run(result: AuthenticatedCaller | RequestFailure): void {
     if (this.#isAbandoned) return;
     const { request, context, done } = this.fields;
     const refuse = (failure: RequestFailure): void =>
@@ -82,7 +82,7 @@ class GuardedCall implements Abandonable {
     context.trace?.identified(result.caller?.user ?? "");
     let refusal: RequestFailure | undefined;
     try {
-      const error = refusalOf(this.permission, request, result);
+      const error = checkPermission(this.permission, request, result);
       refusal = error === undefined ? undefined : definite(error.code);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
@@ -139,8 +139,8 @@ class GuardedStream implements StreamCall {
 
   start(): void {
     // A stream can't be repeated like a call when a member has newer users than this gateway.
-    const isCurrent = freshnessOf(this.permission) === "current";
-    this.login.of(this.context, isCurrent ? "current" : "recent", (result) => this.#open(result, isCurrent));
+    const isCurrent = requiredFreshness(this.permission) === "current";
+    this.login.identify(this.context, isCurrent ? "current" : "recent", (result) => this.#open(result, isCurrent));
   }
 
   receive(request: Uint8Array): void {
@@ -166,15 +166,15 @@ class GuardedStream implements StreamCall {
     else task(this.#stream);
   }
 
-  #open(result: LoggedIn | RequestFailure, isCurrent: boolean): void {
+  #open(result: AuthenticatedCaller | RequestFailure, isCurrent: boolean): void {
     if (this.#isEnded) return;
     if ("code" in result) return this.#refuse(result);
     this.context.observer?.identified(result.caller?.user ?? "");
     this.context.trace?.identified(result.caller?.user ?? "");
-    const refusal = refusalOf(this.permission, NO_REQUEST, result);
+    const refusal = checkPermission(this.permission, NO_REQUEST, result);
     if (refusal !== undefined) {
       if (isCurrent) return this.#refuse(definite(refusal.code));
-      return this.login.of(this.context, "current", (current) => this.#open(current, true));
+      return this.login.identify(this.context, "current", (current) => this.#open(current, true));
     }
     const { caller } = result;
     this.#begin(caller === undefined ? this.context : { ...this.context, caller });

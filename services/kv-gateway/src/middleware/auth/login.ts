@@ -1,12 +1,12 @@
 import { WatchRights, ROOT, type AccessControl, type AccessErrorCode, type Caller } from "@quorate/auth";
 import type { Permission } from "@quorate/protocol";
-import { callerOfToken, type TokenProvider } from "@quorate/tokens";
+import { authenticateCaller, type TokenProvider } from "@quorate/tokens";
 import type { CallContext, WatchableRanges } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { AuthView } from "./auth-view";
 import { userOfHealthToken } from "./health-token";
-import { freshnessOf, type Freshness, type LoggedIn } from "./permissions";
+import { requiredFreshness, type Freshness, type AuthenticatedCaller } from "./permissions";
 
 /** Finds out who sent a request. */
 export class Login {
@@ -19,7 +19,7 @@ export class Login {
 
   /** Whether the gateway must authenticate the caller. It needn't if the caller has no credentials, and the members will refuse the request if authentication is on. */
   isNeeded(permission: Permission, { token, certifiedName }: CallContext): boolean {
-    if (token !== undefined || certifiedName !== undefined || freshnessOf(permission) !== "known")
+    if (token !== undefined || certifiedName !== undefined || requiredFreshness(permission) !== "known")
       return true;
     return this.view.access?.state.isEnabled === true;
   }
@@ -44,7 +44,7 @@ export class Login {
   }
 
   /** Identifies the caller, by users and roles of the requested freshness. With "known" it completes at once, except after a start or a change. */
-  of(context: CallContext, freshness: Freshness, done: (result: LoggedIn | RequestFailure) => void): void {
+  identify(context: CallContext, freshness: Freshness, done: (result: AuthenticatedCaller | RequestFailure) => void): void {
     const waits = freshness === "current" || this.view.access === undefined;
     if (waits && context.requireLeader && this.tracker.isLeaderless) return done(definite("no-leader"));
     this.view[freshness]((result) => {
@@ -53,7 +53,7 @@ export class Login {
       const caller = access.state.isEnabled ? this.#callerOf(access, context) : undefined;
       if (typeof caller !== "string") done({ access, caller });
       // Only the newest users and roles can prove that a token is invalid.
-      else if (freshness !== "current") this.of(context, "current", done);
+      else if (freshness !== "current") this.identify(context, "current", done);
       else done(definite(caller));
     });
   }
@@ -70,15 +70,15 @@ export class Login {
       knows: (version) => this.view.knows(version),
       whenCurrent: (version, done) => this.view.whenCurrent(version, done),
       user: () => this.view.access && rights.userUnder(this.view.access),
-      refusalOfNew: (range) => {
+      checkNewWatch: (range) => {
         const code =
-          this.view.access === undefined ? "no-leader" : rights.refusalOfNew(this.view.access, [range]);
+          this.view.access === undefined ? "no-leader" : rights.checkNewWatch(this.view.access, [range]);
         observer?.watchChecked(range, code);
         return code;
       },
-      refusalOfOpen: (range) => {
+      checkOpenWatch: (range) => {
         const code =
-          this.view.access === undefined ? "no-leader" : rights.refusalOfOpen(this.view.access, [range]);
+          this.view.access === undefined ? "no-leader" : rights.checkOpenWatch(this.view.access, [range]);
         if (code !== undefined) observer?.watchChecked(range, code);
         return code;
       },
@@ -87,6 +87,6 @@ export class Login {
   }
 
   #callerOf(access: AccessControl, { token, certifiedName }: CallContext): Caller | AccessErrorCode {
-    return callerOfToken({ access, tokens: this.tokens }, token, certifiedName);
+    return authenticateCaller({ access, tokens: this.tokens }, token, certifiedName);
   }
 }

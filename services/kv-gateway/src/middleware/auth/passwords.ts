@@ -147,7 +147,7 @@ const DUMMY_HASH = "N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
  * Returns a hash with which the password of an unknown user is compared, so that the time of the response doesn't tell who exists. It costs as
  * much as that of some user, always the same one for a name.
  */
-export function hashForUnknown(name: string, users: Iterable<User>): string {
+export function dummyHashFor(name: string, users: Iterable<User>): string {
   const prefixes = Array.from(users, ({ passwordHash }) => passwordHash.slice(0, PREFIX_CHARACTERS)).filter(
     Boolean,
   );

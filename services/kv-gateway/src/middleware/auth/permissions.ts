@@ -3,7 +3,7 @@ import { decodeAlarmQuery, decodeMessage, etcdserverpb, type Permission } from "
 import type { RequestFailure } from "../../call/request-failure";
 
 /** A caller, and the users and roles by which it was found. */
-export interface LoggedIn {
+export interface AuthenticatedCaller {
   readonly access: AccessControl;
   /** `undefined` while authentication is off. */
   readonly caller: Caller | undefined;
@@ -32,7 +32,7 @@ const FRESHNESS: Readonly<Record<Permission, Freshness>> = {
   root: "current",
 };
 
-export function freshnessOf(permission: Permission): Freshness {
+export function requiredFreshness(permission: Permission): Freshness {
   return FRESHNESS[permission];
 }
 
@@ -42,10 +42,10 @@ export function failureFor(permission: Permission, failure: RequestFailure): Req
 }
 
 /** Returns why the caller may not call an operation, or `undefined` if it may. The permission `keys` is left to the members, which know the store. */
-export function refusalOf(
+export function checkPermission(
   permission: Permission,
   request: Uint8Array,
-  { access, caller }: LoggedIn,
+  { access, caller }: AuthenticatedCaller,
 ): AuthError | undefined {
   switch (permission) {
     case "anyone":
@@ -58,27 +58,27 @@ export function refusalOf(
     case "health":
     case "status":
     case "user-at-member":
-      return access.refusalOfUser(caller);
+      return access.checkUser(caller);
     case "root":
     case "last-known-root":
-      return access.refusalOfRoot(caller);
+      return access.checkRoot(caller);
     case "root-to-change":
       return decodeAlarmQuery(request).action === "get"
-        ? access.refusalOfUser(caller)
-        : access.refusalOfRoot(caller);
+        ? access.checkUser(caller)
+        : access.checkRoot(caller);
     case "own-user": {
       const type = etcdserverpb.AuthUserGetRequest;
       const { name, withHashedPassword } = decodeMessage("AuthUserGetRequest", type, request);
       return caller !== undefined && caller.user !== "" && caller.user === name && !withHashedPassword
-        ? access.refusalOfUser(caller)
-        : access.refusalOfRoot(caller);
+        ? access.checkUser(caller)
+        : access.checkRoot(caller);
     }
     case "own-role": {
       const { role } = decodeMessage("AuthRoleGetRequest", etcdserverpb.AuthRoleGetRequest, request);
       const callerRoles = access.state.users.get(caller?.user ?? "")?.roles ?? [];
       return role !== ROOT && callerRoles.includes(role)
-        ? access.refusalOfUser(caller)
-        : access.refusalOfRoot(caller);
+        ? access.checkUser(caller)
+        : access.checkRoot(caller);
     }
   }
 }

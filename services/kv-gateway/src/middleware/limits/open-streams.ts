@@ -12,7 +12,7 @@ export function withinMemory(name: string, method: StreamMethod, memory: ClientM
     // Each method is counted separately, so that a connection with many watchers can still renew its leases.
     const [client, connection] = flowOfCall(context);
     const flow = [client, `${connection} ${name}`] as const;
-    const refusal = memory.refusalOf(flow, STREAM_BYTES);
+    const refusal = memory.findRefusal(flow, STREAM_BYTES);
     if (refusal !== undefined) {
       sink.end(definite("too-many-streams", refusal));
       return ENDED;

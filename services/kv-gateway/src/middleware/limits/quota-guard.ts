@@ -1,9 +1,9 @@
 import type { AccessControl } from "@quorate/auth";
-import { copyOf, EMPTY_BYTES, type Clock } from "@quorate/base";
+import { copyBytes, EMPTY_BYTES, type Clock } from "@quorate/base";
 import { decodeMessage, quorate, tryDecode } from "@quorate/protocol";
 import { WatcherQuotas } from "@quorate/tokens";
 import type { Subscription, Transport } from "@quorate/transport";
-import { quotaDefinitionOf, type Subjects } from "@quorate/wire";
+import { quotaDefinitionFromWire, type Subjects } from "@quorate/wire";
 import type { ApiMethod } from "../../call/api-method";
 import type { QuotaView } from "./quota-view";
 import { RateQuotas } from "./rate-quotas";
@@ -83,7 +83,7 @@ export class QuotaGuard {
     if (changedQuota?.quota != null && changedQuota.sender !== this.id) {
       this.changes += 1;
       this.dependencies.view.changed(
-        quotaDefinitionOf(decodeMessage("Quota", Quota, copyOf(changedQuota.quota))),
+        quotaDefinitionFromWire(decodeMessage("Quota", Quota, copyBytes(changedQuota.quota))),
       );
     }
     if (rates?.sender === this.id) return;

@@ -1,6 +1,6 @@
-import { EMPTY_BYTES, textOf, utf8, VirtualTime } from "@quorate/base";
+import { EMPTY_BYTES, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { quorate } from "@quorate/protocol";
-import { liveDigestOf, type QuotaDefinition } from "@quorate/state-machine";
+import { liveQuotaDigest, type QuotaDefinition } from "@quorate/state-machine";
 import { definite } from "../../call/request-failure";
 import type { ReadCall } from "../../call/routed-call";
 import { QuotaView } from "./quota-view";
@@ -13,7 +13,7 @@ const rated = (prefix: string, writeRate = 1): QuotaDefinition => ({
 const [A, B] = [rated("a"), rated("b")];
 const ANN: QuotaDefinition = { prefix: EMPTY_BYTES, user: "ann", limits: { watchers: 2 } };
 const digestOf = (...quotas: QuotaDefinition[]): number =>
-  quotas.reduce((sum, quota) => sum + liveDigestOf(quota), 0);
+  quotas.reduce((sum, quota) => sum + liveQuotaDigest(quota), 0);
 
 /** The spec plays the members. */
 class Bench {
@@ -27,7 +27,7 @@ class Bench {
 
   get names(): string[] {
     return [
-      ...[...this.view.prefixes.from(EMPTY_BYTES)].map(({ prefix }) => textOf(prefix)),
+      ...[...this.view.prefixes.from(EMPTY_BYTES)].map(({ prefix }) => decodeUtf8(prefix)),
       ...this.view.users.keys(),
     ];
   }

@@ -1,13 +1,13 @@
-import { copyOf, EMPTY_BYTES, type ActorRef, type Clock } from "@quorate/base";
+import { copyBytes, EMPTY_BYTES, type ActorRef, type Clock } from "@quorate/base";
 import { decodeMessage, quorate, tryDecode } from "@quorate/protocol";
 import {
   isLiveQuota,
-  liveDigestOf,
+  liveQuotaDigest,
   PAGE_QUOTAS_MAX,
   PrefixTable,
   type QuotaDefinition,
 } from "@quorate/state-machine";
-import { encodeQuotaQuery, quotaDefinitionOf } from "@quorate/wire";
+import { encodeQuotaQuery, quotaDefinitionFromWire } from "@quorate/wire";
 import { RoutedCall, type ReadCall } from "../../call/routed-call";
 
 /** The pause after a reload, for each page that it read. Without it, the gateway would reload all quotas continually while thousands are being set. */
@@ -67,8 +67,8 @@ export class QuotaView {
       done: (outcome) => {
         const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
         if (page === undefined) return void (this.#changesDuringReload = undefined);
-        for (const quota of page.quotas.map(quotaDefinitionOf))
-          loaded.push({ ...quota, prefix: copyOf(quota.prefix) });
+        for (const quota of page.quotas.map(quotaDefinitionFromWire))
+          loaded.push({ ...quota, prefix: copyBytes(quota.prefix) });
         if (page.next.length > 0) this.#readFrom(page.next, loaded);
         else this.#replace([...loaded, ...this.#changesDuringReload!]);
       },
@@ -90,7 +90,7 @@ export class QuotaView {
   #set(quota: QuotaDefinition): void {
     const { prefix, user, limits } = quota;
     const previous = user === "" ? this.prefixes.get(prefix) : this.users.get(user);
-    this.#digest += liveDigestOf(quota) - (previous === undefined ? 0 : liveDigestOf(previous));
+    this.#digest += liveQuotaDigest(quota) - (previous === undefined ? 0 : liveQuotaDigest(previous));
     if (user === "" && isLiveQuota(limits)) this.prefixes.set(prefix, quota);
     else if (user === "") this.prefixes.delete(prefix);
     else if (isLiveQuota(limits)) this.users.set(user, quota);

@@ -28,8 +28,8 @@ function build(quotas: Readonly<Record<string, QuotaLimits>>) {
     );
   for (const [name, limits] of Object.entries(quotas)) set(name, limits);
   const access = {
-    refusalOfWrite: (caller) => (caller?.user === "stranger" ? { code: "permission-denied" } : undefined),
-  } as Pick<AccessControl, "refusalOfWrite">;
+    checkWrite: (caller) => (caller?.user === "stranger" ? { code: "permission-denied" } : undefined),
+  } as Pick<AccessControl, "checkWrite">;
   const gateways: RateQuotas[] = [0, 1, 2].map(
     (at) =>
       new RateQuotas({
@@ -42,7 +42,7 @@ function build(quotas: Readonly<Record<string, QuotaLimits>>) {
       }),
   );
   const refusalOf = (write: RequestOp, user = "ann", at = 0) =>
-    gateways[at]!.refusalOfWrite(write, callerOf(user));
+    gateways[at]!.admitWrite(write, callerOf(user));
   return { clock, gateways, set, refusalOf };
 }
 
@@ -53,11 +53,11 @@ describe("RateQuotas", () => {
     for (let ms = 0; ms < 10_000; ms += 5, clock.advance(5))
       for (const [at, gateway] of gateways.entries()) {
         while (refusalOf(put("a/1", 100), "ann", at) === undefined) bytes += 100;
-        while (gateway.refusalOfRequest("ann") === undefined) requests += 1;
+        while (gateway.admitRequest("ann") === undefined) requests += 1;
       }
     // Ten seconds, and the burst of one.
     expect([Math.round(bytes / 10_000), Math.round(requests / 100)]).toEqual([11, 11]);
-    expect(gateways[1]!.useOf({ prefix: utf8("a/"), user: "" }, "writeRate") / 10_000).toBeCloseTo(1, 0);
+    expect(gateways[1]!.lastSecondUsage({ prefix: utf8("a/"), user: "" }, "writeRate") / 10_000).toBeCloseTo(1, 0);
   });
 
   it("makes all gateways wait for the values that a small request has written again", () => {

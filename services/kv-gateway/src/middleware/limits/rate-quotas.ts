@@ -17,7 +17,7 @@ export interface RateUse extends QuotaSubject {
 export interface RateQuotasDependencies {
   readonly clock: Clock;
   readonly view: Pick<QuotaView, "prefixes" | "users">;
-  readonly access: () => Pick<AccessControl, "refusalOfWrite"> | undefined;
+  readonly access: () => Pick<AccessControl, "checkWrite"> | undefined;
   /** Publishes this gateway's usage to the other gateways. */
   readonly publishUsage: (uses: RateUse[]) => void;
 }
@@ -45,13 +45,13 @@ export class RateQuotas {
   }
 
   /** Counts a request of the user, or returns the failure if it is over the quota. */
-  refusalOfRequest(user: string): RequestFailure | undefined {
+  admitRequest(user: string): RequestFailure | undefined {
     const rate = this.#getOrCreateRate(this.dependencies.view.users.get(user), "requestRate");
     return rate && this.#tryCharge(new Map([[rate, 1]]));
   }
 
   /** Counts the puts of a write, or returns the failure if it is over a quota. A refused write counts against none of its quotas. */
-  refusalOfWrite(write: RequestOp, caller: Caller | undefined): RequestFailure | undefined {
+  admitWrite(write: RequestOp, caller: Caller | undefined): RequestFailure | undefined {
     const costs: Costs = new Map();
     this.#addCosts(costs, write, caller);
     return costs.size === 0 ? undefined : this.#tryCharge(costs);
@@ -79,7 +79,7 @@ export class RateQuotas {
   }
 
   /** Returns what the cluster has admitted in the last whole second. */
-  useOf(subject: QuotaSubject, name: RateName): number {
+  lastSecondUsage(subject: QuotaSubject, name: RateName): number {
     return this.#rates.get(rateId(subject, name))?.lastSecond(this.dependencies.clock.now()) ?? 0;
   }
 
@@ -127,7 +127,7 @@ export class RateQuotas {
     addCost(costs, this.#getOrCreateRate(caller && view.users.get(caller.user), "writeRate"), bytes);
     let entry = view.prefixes.size === 0 ? undefined : view.prefixes.innermost(key);
     // A member will refuse a put without permission. It must not use up the rate of those who may write here.
-    if (entry === undefined || access()?.refusalOfWrite(caller, { key, rangeEnd: undefined })) return;
+    if (entry === undefined || access()?.checkWrite(caller, { key, rangeEnd: undefined })) return;
     for (; entry !== undefined; entry = entry.outer)
       addCost(costs, this.#getOrCreateRate(entry.value, "writeRate"), bytes);
   }

@@ -25,7 +25,7 @@ describe("RequestRates", () => {
     reached.length = 0;
     const limitReached = (limit: string): void => void reached.push(limit);
     return new RequestRates({ userRequestRate, connectionRequestRate }, time, limitReached, {
-      quotas: { refusalOfRequest: () => undefined },
+      quotas: { admitRequest: () => undefined },
       activity: { refused: () => undefined },
     });
   }
@@ -54,7 +54,7 @@ describe("RequestRates", () => {
 
   it("refuse nothing by a quota that frees room, renews a lease or changes a quota", () => {
     const refused = jest.fn();
-    const quotas = { refusalOfRequest: () => definite("quota-exceeded") };
+    const quotas = { admitRequest: () => definite("quota-exceeded") };
     const flags = { userRequestRate: 0, connectionRequestRate: 0 };
     const limits = new RequestRates(flags, new VirtualTime(), () => undefined, {
       quotas,

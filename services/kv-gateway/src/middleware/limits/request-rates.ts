@@ -18,7 +18,7 @@ export interface RequestRatesOptions {
 }
 
 export interface RequestRatesDependencies {
-  readonly quotas: Pick<RateQuotas, "refusalOfRequest">;
+  readonly quotas: Pick<RateQuotas, "admitRequest">;
   readonly activity: Pick<ActivityMeter, "refused">;
 }
 
@@ -80,7 +80,7 @@ export class RequestRates {
    * @param txn The request, if it is a transaction.
    */
   #checkQuota({ caller }: CallContext, txn?: Uint8Array): RequestFailure | undefined {
-    const failure = caller && this.dependencies.quotas.refusalOfRequest(caller.user);
+    const failure = caller && this.dependencies.quotas.admitRequest(caller.user);
     return failure === undefined || (txn !== undefined && isConditionalDelete(tryDecode(decodeTxnRequest, txn)))
       ? undefined
       : failure;

@@ -2,10 +2,10 @@ import { utf8, VirtualTime } from "@quorate/base";
 import {
   loadText,
   mergeActivity,
-  outcomesOf,
+  countOutcomes,
   percentileMs,
   rankingTable,
-  totalOf,
+  sumLoads,
   totalSetbacks,
 } from "@quorate/inspection";
 import { waitHeaders } from "@quorate/wire";
@@ -113,7 +113,7 @@ describe("ActivityMeter", () => {
     const totals = meter.totals("prefixes");
     expect(totals).toHaveLength(101);
     expect(totals[0]).toMatchObject({ name: "busy/", requests: 2000 });
-    expect(totalOf(totals).requests).toBe(20_000);
+    expect(sumLoads(totals).requests).toBe(20_000);
     clock.advance(3_601_000);
     put("later/k", "host:1");
     clock.advance(1000);
@@ -156,7 +156,7 @@ describe("ActivityMeter", () => {
     const activity = mergeActivity([{ activity: meter.report(), ageSeconds: 0 }]);
     expect(loadText(activity)).toMatch(/^1 requests a second, 0.1 of them successful writes/);
     expect(rankingTable(activity, "prefixes", 1).rows[0]!.slice(2, 4)).toEqual(["1", "0.1"]);
-    expect(activity.seconds.map(outcomesOf)).toEqual([{ reads: 1, writes: 1, failed: 8 }]);
+    expect(activity.seconds.map(countOutcomes)).toEqual([{ reads: 1, writes: 1, failed: 8 }]);
     // The metrics count requests by their kind, whatever the outcome.
     expect(meter.totals("prefixes")[0]).toMatchObject({ requests: 10, writes: 8 });
   });
@@ -189,7 +189,7 @@ describe("PrefixNames", () => {
       "a\n/b",
       `${"x".repeat(200)}/a`,
     ];
-    expect(keys.map((key) => names.of(utf8(key)))).toEqual([
+    expect(keys.map((key) => names.nameOf(utf8(key)))).toEqual([
       "/registry/pods/",
       "jobs/",
       "jabs/",
@@ -198,6 +198,6 @@ describe("PrefixNames", () => {
       "a%0a/",
       "(none)",
     ]);
-    expect(new PrefixNames(0).of(utf8("jobs/7"))).toBe("(none)");
+    expect(new PrefixNames(0).nameOf(utf8("jobs/7"))).toBe("(none)");
   });
 });

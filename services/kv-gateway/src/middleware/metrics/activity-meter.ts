@@ -6,12 +6,12 @@ import {
   heaviest,
   KEPT_SECONDS,
   keyText,
-  latenciesOf,
+  trimLatencies,
   LATENCY_RANGES,
-  latencyRangeOf,
+  latencyBucketOf,
   RANKED_SECONDS,
   ROWS_MAX,
-  totalOf,
+  sumLoads,
   type Activity,
   type Load,
   type NamedLoad,
@@ -21,7 +21,7 @@ import {
 } from "@quorate/inspection";
 import { hostOf } from "@quorate/protocol";
 import { telemetryFailed } from "@quorate/telemetry";
-import { memberWaitsOf } from "@quorate/wire";
+import { readMemberWaits } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import type { RequestFailure } from "../../call/request-failure";
 import type { CallListener, CallOutcome, RoutedCall } from "../../call/routed-call";
@@ -109,7 +109,7 @@ export class ActivityMeter implements CallListener {
     second.failedWrites += failedWrites;
     second.bytes += bytes;
     second.totalMs += ms;
-    second.latencies[latencyRangeOf(ms)]! += 1;
+    second.latencies[latencyBucketOf(ms)]! += 1;
     if (outcome?.kind !== "ok") second.failed += 1;
     if (ms > second.longestMs) {
       second.longestMs = ms;
@@ -126,7 +126,7 @@ export class ActivityMeter implements CallListener {
     if (service !== undefined) tallies.services.add(service, writes, failedWrites, bytes);
     tallies.hosts.add(this.#hostOf(address), writes, failedWrites, bytes);
     tallies.users.add(userOf(call), writes, failedWrites, bytes);
-    tallies.prefixes.add(this.#prefixes.of(call.key), writes, failedWrites, bytes);
+    tallies.prefixes.add(this.#prefixes.nameOf(call.key), writes, failedWrites, bytes);
     tallies.operations.add(operationOf(call), writes, failedWrites, bytes);
     const sentAt = call.attempt?.sentAt ?? now;
     this.waits.queue.observe((sentAt - startedAt) / 1000);
@@ -135,7 +135,7 @@ export class ActivityMeter implements CallListener {
     if (outcome?.kind === "failed") this.refusals.add(outcome.failure);
     const refusal = outcome?.kind === "failed" ? REFUSALS[outcome.failure.code] : undefined;
     if (waitedMs === 0 && refusal === undefined) return;
-    const names = { client: connection, user: userOf(call), prefix: this.#prefixes.of(call.key) };
+    const names = { client: connection, user: userOf(call), prefix: this.#prefixes.nameOf(call.key) };
     this.slowed.add(second.at, names, waitedMs, refusal);
   }
 
@@ -163,7 +163,7 @@ export class ActivityMeter implements CallListener {
         .map(({ at, ...fields }) => ({ ...fields, secondsAgo: now - at }));
     const ranked = this.#ranked.filter(({ at }) => now - at <= RANKED_SECONDS);
     return {
-      total: totalOf(ranked.map(({ total }) => total)),
+      total: sumLoads(ranked.map(({ total }) => total)),
       rankings: byRanking((ranking) => busiest(ranked.flatMap(({ rankings }) => rankings[ranking]))),
       seconds: withAges(this.#seconds, KEPT_SECONDS),
       slow: withAges(this.#slow, KEPT_SECONDS),
@@ -200,7 +200,7 @@ export class ActivityMeter implements CallListener {
       failedWrites,
       totalMs: roundToTenths(totalMs),
       longestMs: roundToTenths(longestMs),
-      latencies: latenciesOf(finished.latencies),
+      latencies: trimLatencies(finished.latencies),
     };
     this.#ranked = [{ at, total, rankings }, ...this.#ranked].slice(0, RANKED_SECONDS);
     this.#seconds = [second, ...this.#seconds].slice(0, KEPT_SECONDS);
@@ -219,7 +219,7 @@ export class ActivityMeter implements CallListener {
 function describeSlowRequest(call: RoutedCall, now: number): Omit<SlowRequest, "secondsAgo"> {
   const { startedAt, attempt } = call;
   const sentAt = attempt?.sentAt ?? now;
-  const inMember = memberWaitsOf(attempt?.responseHeaders);
+  const inMember = readMemberWaits(attempt?.responseHeaders);
   const networkMs = Object.values(inMember).reduce((remainingMs, ms) => remainingMs - ms, now - sentAt);
   return {
     operation: operationOf(call),

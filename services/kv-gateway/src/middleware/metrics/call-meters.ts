@@ -3,7 +3,7 @@ import { GrpcCode, GO_CODE_NAMES } from "@quorate/grpc";
 import { rpcSchemaOf, type RpcSchema } from "@quorate/protocol";
 import { telemetryFailed, type Counter, type Labels, type MetricRegistry } from "@quorate/telemetry";
 import type { ApiMethod } from "../../call/api-method";
-import { statusOf } from "../../call/request-failure";
+import { toClientStatus } from "../../call/request-failure";
 import { MessageMeter, type MessageCounters } from "./message-meter";
 import { RequestDurations, requestTypeOf } from "./request-durations";
 
@@ -36,7 +36,7 @@ export class CallMeters {
    *
    * @param name Its full name, such as `etcdserverpb.KV/Range`.
    */
-  ofRpc(name: string): CallMeter {
+  forRpc(name: string): CallMeter {
     let meter = this.#rpcs.get(name);
     if (meter === undefined) {
       meter = new CallMeter(RPC_NAMES, labelsOf(name), this.#dependenciesOf(name));
@@ -50,7 +50,7 @@ export class CallMeters {
    *
    * @param name Its full name, such as `etcdserverpb.KV/Range`.
    */
-  messagesOf(name: string): MessageMeter {
+  createMessageMeter(name: string): MessageMeter {
     const { registry } = this.dependencies;
     const labels = labelsOf(name);
     return new MessageMeter({
@@ -61,7 +61,7 @@ export class CallMeters {
   }
 
   /** Creates the meter of a NATS method. Call it only once for each method. */
-  ofNats(service: string, method: string, rpc = ""): CallMeter {
+  createNatsMeter(service: string, method: string, rpc = ""): CallMeter {
     return new CallMeter(NATS_NAMES, { service, method }, this.#dependenciesOf(rpc));
   }
 
@@ -71,7 +71,7 @@ export class CallMeters {
     if (type === undefined) return this.dependencies;
     const durations = (): RequestDurations => {
       if (!this.#durations.has(type))
-        this.#durations.set(type, new RequestDurations().showIn(this.dependencies.registry, type));
+        this.#durations.set(type, new RequestDurations().register(this.dependencies.registry, type));
       return this.#durations.get(type)!;
     };
     return { ...this.dependencies, durations };
@@ -171,7 +171,7 @@ export function metered(method: ApiMethod, meter: CallMeter): ApiMethod {
       open = false;
     };
     const pending = method(request, context, (outcome) => {
-      end(outcome.kind === "ok" ? GrpcCode.OK : statusOf(outcome.failure).code);
+      end(outcome.kind === "ok" ? GrpcCode.OK : toClientStatus(outcome.failure).code);
       done(outcome);
     });
     if (pending === undefined) return undefined;

@@ -22,7 +22,7 @@ describe("a bug in a meter", () => {
 
   it("leaves a call its one answer", () => {
     jest.spyOn(Histogram.prototype, "observe").mockImplementation(bug);
-    const meter = new CallMeters({ registry: new MetricRegistry(), clock: new VirtualTime() }).ofNats(
+    const meter = new CallMeters({ registry: new MetricRegistry(), clock: new VirtualTime() }).createNatsMeter(
       "kv",
       "put",
     );

@@ -1,4 +1,4 @@
-import { totalOf, type Load, type NamedLoad } from "@quorate/inspection";
+import { sumLoads, type Load, type NamedLoad } from "@quorate/inspection";
 
 /** The limit for distinct names, because each name adds several series in Prometheus. */
 export const NAMES_MAX = 100;
@@ -8,7 +8,7 @@ export const UNUSED_SECONDS = 3600;
 /** The totals since the start for a limited number of names. All others share the name `(other)`. */
 export class NamedTotals {
   readonly #byName = new Map<string, { readonly load: Load; readonly second: number }>();
-  #other = totalOf([]);
+  #other = sumLoads([]);
 
   /**
    * Adds the load of one second.
@@ -23,11 +23,11 @@ export class NamedTotals {
     for (const load of loads) {
       const previous = this.#byName.get(load.name)?.load;
       if (previous === undefined && this.#byName.size >= NAMES_MAX) continue;
-      this.#byName.set(load.name, { load: previous ? totalOf([previous, load]) : load, second });
+      this.#byName.set(load.name, { load: previous ? sumLoads([previous, load]) : load, second });
       named.push(load);
     }
-    const { requests, writes, failedWrites, bytes } = totalOf(named);
-    this.#other = totalOf([
+    const { requests, writes, failedWrites, bytes } = sumLoads(named);
+    this.#other = sumLoads([
       this.#other,
       total,
       { requests: -requests, writes: -writes, failedWrites: -failedWrites, bytes: -bytes },
@@ -37,7 +37,7 @@ export class NamedTotals {
   all(): NamedLoad[] {
     const named = [...this.#byName].map(([name, { load }]) => ({ ...load, name }));
     // A user may have this name, and Prometheus refuses two series with the same labels.
-    const other = totalOf([this.#other, ...named.filter(({ name }) => name === OTHER)]);
+    const other = sumLoads([this.#other, ...named.filter(({ name }) => name === OTHER)]);
     return [...named.filter(({ name }) => name !== OTHER), { ...other, name: OTHER }];
   }
 }

@@ -1,4 +1,4 @@
-import { copyOf, EMPTY_BYTES } from "@quorate/base";
+import { copyBytes, EMPTY_BYTES } from "@quorate/base";
 import { keyText } from "@quorate/inspection";
 import { prefixLength } from "../../routing/key-prefixes";
 
@@ -13,12 +13,12 @@ export class PrefixNames {
 
   constructor(private readonly depth: number) {}
 
-  of(key: Uint8Array): string {
+  nameOf(key: Uint8Array): string {
     const length = prefixLength(key, this.depth);
     let isSame = length === this.#bytes.length;
     for (let index = 0; isSame && index < length; index += 1) isSame = key[index] === this.#bytes[index];
     if (!isSame) {
-      this.#bytes = copyOf(key.subarray(0, length));
+      this.#bytes = copyBytes(key.subarray(0, length));
       this.#name = length === 0 ? NO_NAME : keyText(this.#bytes);
     }
     return this.#name;

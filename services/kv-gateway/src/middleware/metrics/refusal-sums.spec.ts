@@ -1,5 +1,5 @@
 import { utf8 } from "@quorate/base";
-import { eventsOf, mergedRecords, SUM_MS } from "@quorate/inspection";
+import { visibleEvents, mergedRecords, SUM_MS } from "@quorate/inspection";
 import { RefusalSums, SUMMED_QUOTAS_MAX } from "./refusal-sums";
 
 const refusal = (prefix: string, use = 5) =>
@@ -18,10 +18,10 @@ describe("RefusalSums", () => {
         return [...sums.news(gateway).events, ...sums.news(gateway).events];
       });
     });
-    expect(eventsOf(mergedRecords(records), { isRoot: true }).map(({ text }) => text)).toEqual([
+    expect(visibleEvents(mergedRecords(records), { isRoot: true }).map(({ text }) => text)).toEqual([
       'a request was refused: prefix "jobs/" has a limit of 5 keys (4 times)',
     ]);
-    expect(eventsOf(records, { isRoot: false })).toEqual([]);
+    expect(visibleEvents(records, { isRoot: false })).toEqual([]);
   });
 
   it("repeats what no member has got, also after the end of its period", () => {

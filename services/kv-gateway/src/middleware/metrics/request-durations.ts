@@ -24,7 +24,7 @@ export class RequestDurations {
     (isSuccess ? this.#succeeded : this.#failed).observe(seconds);
   }
 
-  showIn(registry: MetricRegistry, type: string): this {
+  register(registry: MetricRegistry, type: string): this {
     const help = "Latency of requests: time from the start of a request to its answer, by etcd's types.";
     for (const [success, histogram] of Object.entries({ true: this.#succeeded, false: this.#failed }))
       registry.show("etcd_server_request_duration_seconds", help, histogram, { success, type });

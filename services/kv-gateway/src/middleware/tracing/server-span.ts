@@ -1,13 +1,13 @@
 import { GrpcCode } from "@quorate/grpc";
-import { headerRevisionOf, operationNamed, tryDecode } from "@quorate/protocol";
+import { decodeHeaderRevision, operationNamed, tryDecode } from "@quorate/protocol";
 import { contained, type Span, type TraceContext } from "@quorate/telemetry";
 import type { CallContext, CallTrace, WatchableRanges } from "../../call/api-method";
 import type { ClientOrigin } from "../../call/client-origin";
-import { grpcStatusOf, statusOf, type FailureCode, type RequestFailure } from "../../call/request-failure";
+import { grpcStatusOf, toClientStatus, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import type { AuditedRequest } from "../audit/audit-entry";
 import { DESCRIBED_OPERATIONS } from "../audit/described-operations";
-import { keyTextOf } from "../audit/key-text";
+import { formatAuditedKey } from "../audit/key-text";
 
 export interface TracingOptions {
   readonly cluster: string;
@@ -65,7 +65,7 @@ export class ServerSpan implements CallTrace {
   watches(key: Uint8Array, watchable: WatchableRanges | undefined): void {
     contained("tracing", () => {
       this.#set("user.name", watchable?.user());
-      if (this.options.traceKeys) this.#set("quorate.key", keyTextOf(key).text);
+      if (this.options.traceKeys) this.#set("quorate.key", formatAuditedKey(key).text);
     });
   }
 
@@ -75,14 +75,14 @@ export class ServerSpan implements CallTrace {
     const { kind, hasHeader } = DESCRIBED_OPERATIONS[this.operation.method]!;
     // The name in a login that failed may be a password in the wrong field.
     if (kind === "login") this.#set("user.name", this.#describe(request)?.details?.["name"]);
-    this.end(undefined, hasHeader === true ? contained("tracing", () => headerRevisionOf(outcome.bytes)) : 0);
+    this.end(undefined, hasHeader === true ? contained("tracing", () => decodeHeaderRevision(outcome.bytes)) : 0);
   }
 
   end(failure?: RequestFailure, revision?: number): void {
     this.#set("quorate.revision", revision);
     if (failure === undefined) return this.#finish("OK");
     if (failure.unknownOutcome) this.#set("quorate.outcome", "unknown");
-    const { code } = (this.#isGrpc ? grpcStatusOf : statusOf)(failure);
+    const { code } = (this.#isGrpc ? grpcStatusOf : toClientStatus)(failure);
     this.#finish(Object.entries(GrpcCode).find(([, each]) => each === code)?.[0], failure.code);
   }
 

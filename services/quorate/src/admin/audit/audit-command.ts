@@ -68,7 +68,7 @@ async function withSource<T>(flags: Flags, action: (source: AuditSource) => Prom
   await using connection = await BrokerConnection.open(connectionFlags);
   const { transport, subjects, denied } = connection;
   const source = gatewaySource({ transport, subjects, newInbox: () => connection.newInbox() });
-  return await denied.orResultOf(action(source));
+  return await denied.guard(action(source));
 }
 
 /**

@@ -1,6 +1,6 @@
 import { entryMatcher, type AuditEntry, type AuditQuery } from "@quorate/kv-gateway";
 import type { AuditSource } from "./sources";
-import { deletingEnds, leasesIn } from "./lease-ends";
+import { deletingEnds, attachedLeases } from "./lease-ends";
 
 export interface AuditQueryResult {
   /** The matching entries, oldest first. */
@@ -23,7 +23,7 @@ export async function findEntries(query: AuditQuery, source: AuditSource): Promi
   // The other filters are applied afterwards, because a key's lease may have been attached by another user, or long ago.
   const range = { ...(key !== undefined && { key }), ...(prefix !== undefined && { prefix }) };
   const keyResult = await source({ ...range, limit: HISTORY_MAX });
-  const leases = leasesIn(keyResult.entries);
+  const leases = attachedLeases(keyResult.entries);
   const leaseResult = leases.length === 0 ? undefined : await source({ leases, limit: HISTORY_MAX });
   const ends = deletingEnds(keyResult.entries, leaseResult?.entries ?? []);
   const entries = [...keyResult.entries, ...ends].filter(entryMatcher(query));

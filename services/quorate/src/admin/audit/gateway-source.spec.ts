@@ -1,4 +1,4 @@
-import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
+import { seededPrng, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import type { AuditMessage } from "@quorate/kv-gateway";
 import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../../../libs/transport/testing/memory-network";
@@ -29,7 +29,7 @@ describe("a search at all gateways", () => {
     const transport = network.connect(member);
     const searching: Sent = { kind: "searching", gateway: `gateway of ${member}`, member, members };
     transport.subscribe(subjects.auditSearch, ({ payload, reply }) => {
-      expect(JSON.parse(textOf(payload))).toEqual({ key: "a", limit: 5 });
+      expect(JSON.parse(decodeUtf8(payload))).toEqual({ key: "a", limit: 5 });
       for (const message of [searching, ...messages])
         transport.publish(reply!, utf8(JSON.stringify({ ...message, from: member })));
     });

@@ -1,5 +1,5 @@
-import { pushAll, systemClock, textOf, utf8, type Clock, type Timer } from "@quorate/base";
-import { entryOf, type AuditEntry, type AuditMessage, type AuditQuery } from "@quorate/kv-gateway";
+import { pushAll, systemClock, decodeUtf8, utf8, type Clock, type Timer } from "@quorate/base";
+import { parseAuditEntry, type AuditEntry, type AuditMessage, type AuditQuery } from "@quorate/kv-gateway";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { CommandError } from "../../terminal/command-error";
@@ -48,7 +48,7 @@ class GatewaySearch {
     this.#clock = clock;
     const inbox = newInbox();
     const subscription = transport.subscribe(inbox, ({ payload }) =>
-      this.#receive(JSON.parse(textOf(payload)) as AuditMessage),
+      this.#receive(JSON.parse(decodeUtf8(payload)) as AuditMessage),
     );
     transport.publish(subjects.auditSearch, utf8(JSON.stringify(query)), { reply: inbox });
     this.#timer = clock.setTimer(ANNOUNCE_TIMEOUT_MS, () => this.#endAnnouncePhase());
@@ -77,7 +77,7 @@ class GatewaySearch {
         responder.lines += message.lines.length;
         return pushAll(
           this.#entries,
-          message.lines.flatMap((line) => entryOf(line) ?? []),
+          message.lines.flatMap((line) => parseAuditEntry(line) ?? []),
         );
       case "done":
         if (responder.lines < message.sent) this.#warnings.push(`entries of ${gateway} were lost on the way`);

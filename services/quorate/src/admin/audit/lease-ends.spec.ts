@@ -1,5 +1,5 @@
 import type { AuditedKey, AuditEntry } from "@quorate/kv-gateway";
-import { deletingEnds, leasesIn } from "./lease-ends";
+import { deletingEnds, attachedLeases } from "./lease-ends";
 
 const entry = (revision: number, operation: string, fields: Partial<AuditEntry> = {}): AuditEntry => ({
   time: `2026-01-01T00:00:0${revision}Z`,
@@ -26,7 +26,7 @@ function deleted(entries: readonly AuditEntry[], ends: readonly AuditEntry[]): s
 describe("the ends of leases", () => {
   it("delete the keys that are attached to the lease", () => {
     const entries = [put(1, "a", "ff"), put(2, "b", "ff"), put(3, "c", "1")];
-    expect(leasesIn(entries)).toEqual(["ff", "1"]);
+    expect(attachedLeases(entries)).toEqual(["ff", "1"]);
     expect(deleted(entries, [entry(4, "LeaseRevoke", { lease: "1" }), expired(5, "ff")])).toEqual([
       "LeaseRevoke 4: c",
       "LeaseExpired 5: a,b",

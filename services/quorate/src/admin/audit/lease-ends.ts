@@ -1,11 +1,11 @@
 import { binaryString } from "@quorate/base";
-import { keyOfText } from "@quorate/inspection";
+import { parseKeyText } from "@quorate/inspection";
 import { isSelected, type AuditedKey, type AuditEntry } from "@quorate/kv-gateway";
 
 const LEASE_END_OPERATIONS: ReadonlySet<string> = new Set(["LeaseRevoke", "LeaseExpired"]);
 
 /** Returns the leases that the entries attach keys to. */
-export function leasesIn(entries: readonly AuditEntry[]): readonly string[] {
+export function attachedLeases(entries: readonly AuditEntry[]): readonly string[] {
   const leases = entries.flatMap(({ keys = [] }) => keys.flatMap(({ lease }) => lease ?? []));
   return [...new Set(leases)];
 }
@@ -50,7 +50,7 @@ class Attachments {
 
   /** @param keys All keys that will ever be attached. */
   constructor(keys: readonly string[]) {
-    this.#sortedKeys = Array.from(new Set(keys), (key) => ({ key, start: binaryString(keyOfText(key)) })).sort(
+    this.#sortedKeys = Array.from(new Set(keys), (key) => ({ key, start: binaryString(parseKeyText(key)) })).sort(
       (a, b) => (a.start < b.start ? -1 : 1),
     );
     this.#attached = Buffer.alloc(this.#sortedKeys.length);
@@ -95,7 +95,7 @@ class Attachments {
 
   /** Returns the position of the first key that isn't before this one. */
   #positionOf(key: string): number {
-    const start = binaryString(keyOfText(key));
+    const start = binaryString(parseKeyText(key));
     let low = 0;
     for (let high = this.#sortedKeys.length; low < high;) {
       const middle = (low + high) >>> 1;

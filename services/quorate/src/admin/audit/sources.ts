@@ -1,4 +1,4 @@
-import { type AuditEntry, type AuditQuery, entryOf, searchAuditLog } from "@quorate/kv-gateway";
+import { type AuditEntry, type AuditQuery, parseAuditEntry, searchAuditLog } from "@quorate/kv-gateway";
 import { pushAll } from "@quorate/base";
 
 export interface FoundEntries {
@@ -24,7 +24,7 @@ export function fileSource(paths: readonly string[]): AuditSource {
       const { lines, isCut, unreadableLines } = searchAuditLog(path, query);
       pushAll(
         entries,
-        lines.map((line) => entryOf(line)!),
+        lines.map((line) => parseAuditEntry(line)!),
       );
       if (isCut) warnings.push(`${path} has older entries that fit, too`);
       if (unreadableLines > 0) warnings.push(`${path} has ${unreadableLines} lines that are no entries`);

@@ -2,7 +2,7 @@ import { parseAgentOptions, startAgent } from "@quorate/backup-agent";
 import type { Environment } from "@quorate/options";
 import { runStateless } from "@quorate/service";
 import { Command } from "commander";
-import { clusterAddressOf } from "../../connection/cluster-resolver";
+import { resolveClusterAddress } from "../../connection/cluster-resolver";
 
 const MEMBER_METRICS_VARIABLE = "QUORATE_LISTEN_METRICS_URLS";
 
@@ -30,7 +30,7 @@ export function agentCommand(): Command {
 
 /** Returns the environment variables with which the agent reaches the cluster on this machine, including the member's secret for backup agents. */
 async function localClusterVariables(dataDir: string | undefined): Promise<Record<string, string>> {
-  const { servers, cluster, flags } = await clusterAddressOf(
+  const { servers, cluster, flags } = await resolveClusterAddress(
     dataDir === undefined ? {} : { dataDir },
     "backup",
   );

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackupRepository, DirectoryBlobStore } from "@quorate/backup";
-import { endOf, headOf } from "../../../../../libs/backup/testing/sample-backups";
+import { sampleEnd, sampleHead } from "../../../../../libs/backup/testing/sample-backups";
 import { backupCommand } from "./backup-command";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-backup-command-"));
@@ -18,7 +18,7 @@ beforeAll(async () => {
   ] as const) {
     await using store = await DirectoryBlobStore.open(place);
     const repository = new BackupRepository({ cluster, key: undefined }, { store });
-    await repository.write(headOf({ cluster }), noChunks(), () => endOf());
+    await repository.write(sampleHead({ cluster }), noChunks(), () => sampleEnd());
   }
 });
 afterAll(() => rmSync(root, { recursive: true, force: true }));

@@ -1,4 +1,4 @@
-import { lackingIn } from "@quorate/backup";
+import { findMissingBackup } from "@quorate/backup";
 import { Command } from "commander";
 import { usageError } from "../../terminal/command-error";
 import { wantsJson, textLine } from "../../output/output-format";
@@ -38,7 +38,7 @@ function listCommand(): Command {
           ...knowledge,
           contents: await repository.list(() => false),
         }));
-        const missingBackups = lackingIn(contents, remembered);
+        const missingBackups = findMissingBackup(contents, remembered);
         if (missingBackups !== undefined) process.stderr.write(textLine(`${missingBackups.why}.`));
         const { histories, problems } = contents;
         for (const { error } of problems) process.stderr.write(textLine(error.message));

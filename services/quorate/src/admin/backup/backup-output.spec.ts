@@ -1,6 +1,6 @@
-import { historiesOf, type Manifest } from "@quorate/backup";
+import { groupIntoHistories, type Manifest } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { sizeText } from "@quorate/inspection";
 import { renderBackups, renderStatus } from "./backup-output";
 
@@ -33,7 +33,7 @@ const orphan: Manifest = {
 
 /** The cells of a table, without its lines. */
 function cells(table: Uint8Array): string[][] {
-  return textOf(table)
+  return decodeUtf8(table)
     .split("\n")
     .filter((line) => /[a-z0-9]/i.test(line))
     .map((line) =>
@@ -47,7 +47,7 @@ function cells(table: Uint8Array): string[][] {
 describe("a list of backups", () => {
   it("shows ages, sizes and the length of each chain", () => {
     const [head, ...rows] = cells(
-      renderBackups({ histories: historiesOf([full, next, orphan]), problems: [] }, NOON + 3 * HOUR, false),
+      renderBackups({ histories: groupIntoHistories([full, next, orphan]), problems: [] }, NOON + 3 * HOUR, false),
     );
     expect(head).toEqual(["ID", "KIND", "REVISION", "TIME", "AGE", "SIZE", "KEYS", "CHAIN", "ENCRYPTED"]);
     expect(rows).toEqual([

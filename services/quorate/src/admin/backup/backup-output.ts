@@ -1,4 +1,4 @@
-import { linksOf, spoiledIn, type BackupLink, type BackupRepository, type Manifest } from "@quorate/backup";
+import { chainLinksById, unusableBackupIds, type BackupLink, type BackupRepository, type Manifest } from "@quorate/backup";
 import type { AgentStatus, BackupSummary } from "@quorate/backup-agent";
 import { hexId } from "@quorate/base";
 import { durationText, sizeText } from "@quorate/inspection";
@@ -16,9 +16,9 @@ export function renderBackups(
   isJson: boolean,
 ): Uint8Array {
   const { histories } = contents;
-  const unusableIds = spoiledIn(contents);
+  const unusableIds = unusableBackupIds(contents);
   const rows = histories.flatMap(({ id, made }) => made.map((manifest) => ({ manifest, history: id })));
-  const links = linksOf(rows.map(({ manifest }) => manifest).filter(({ id }) => !unusableIds.has(id)));
+  const links = chainLinksById(rows.map(({ manifest }) => manifest).filter(({ id }) => !unusableIds.has(id)));
   if (isJson)
     return jsonLine(
       rows.map(({ manifest, history }) => ({ ...backupJson(manifest, links.get(manifest.id)), history })),

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { EMPTY_BYTES, systemClock, textOf, utf8 } from "@quorate/base";
+import { EMPTY_BYTES, systemClock, decodeUtf8, utf8 } from "@quorate/base";
 import type { AgentStatus, BackupNotice } from "@quorate/backup-agent";
 import { sizeText } from "@quorate/inspection";
 import { parseClusterName } from "@quorate/protocol";
@@ -10,7 +10,7 @@ import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
 import type { ConnectionFlags } from "../../connection/cluster-address";
-import { clusterAddressOf } from "../../connection/cluster-resolver";
+import { resolveClusterAddress } from "../../connection/cluster-resolver";
 import { withFoundLogin } from "../../connection/connection";
 import { DeniedRequest } from "../../connection/denied-request";
 import { brokerError } from "../../connection/unreachable-broker";
@@ -51,7 +51,7 @@ export class BrokerConnection implements AsyncDisposable {
    * @throws {CommandError} The broker can't be reached.
    */
   static async open(connectionFlags: ConnectionFlags, role: BrokerRole = "admin"): Promise<BrokerConnection> {
-    const address = await clusterAddressOf(connectionFlags, role === "backup" ? "backup" : "admin");
+    const address = await resolveClusterAddress(connectionFlags, role === "backup" ? "backup" : "admin");
     const denied = new DeniedRequest();
     try {
       return await withFoundLogin(address, async ({ servers, cluster, timeoutMs, flags }) => {
@@ -81,7 +81,7 @@ export class BrokerConnection implements AsyncDisposable {
     const { timeoutMs } = this;
     const response = new Promise<AgentStatus>((resolve, reject) => {
       this.transport.request(this.subjects.api("backup", "status"), EMPTY_BYTES, { timeoutMs }, (result) => {
-        if (result.kind === "answer") return resolve(JSON.parse(textOf(result.payload)) as AgentStatus);
+        if (result.kind === "answer") return resolve(JSON.parse(decodeUtf8(result.payload)) as AgentStatus);
         const reason =
           result.kind === "no-responders" ? "no backup agent is active" : "the agent does not answer";
         const alternative = storeFlag === undefined ? "" : `, or name the store with ${storeFlag}`;
@@ -92,7 +92,7 @@ export class BrokerConnection implements AsyncDisposable {
         );
       });
     });
-    return await this.denied.orResultOf(response);
+    return await this.denied.guard(response);
   }
 
   /**
@@ -121,7 +121,7 @@ export class BrokerConnection implements AsyncDisposable {
         progressTimer.cancel();
         const refusal = headers?.["Nats-Service-Error"];
         if (refusal !== undefined) return reject(new CommandError(`The agent refuses: ${refusal}.`));
-        const notice = JSON.parse(textOf(payload)) as BackupNotice;
+        const notice = JSON.parse(decodeUtf8(payload)) as BackupNotice;
         if (notice.kind !== "progress") return resolve(notice);
         progressTimer = systemClock.setTimer(PROGRESS_TIMEOUT_MS, giveUp);
         progress(notice);

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { ownerOf, type Owner } from "@quorate/member";
 import type { ConnectionFlags } from "../../connection/cluster-address";
-import { clusterAddressOf, installationOf } from "../../connection/cluster-resolver";
+import { resolveClusterAddress, findInstallation } from "../../connection/cluster-resolver";
 import { readableMember, type BackupAccess } from "../../connection/installation";
 import { becomeServiceUser } from "../../connection/service-user";
 import { printWarning } from "../../output/print-warning";
@@ -24,7 +24,7 @@ export interface FoundTarget extends BackupAccess {
 export async function findTarget(flags: ConnectionFlags & { readonly from?: string }): Promise<FoundTarget> {
   const owner = flags.from === undefined ? await findMemberUser(flags) : undefined;
   if (owner !== undefined) await becomeServiceUser(owner, flags);
-  const installed = installationOf(flags);
+  const installed = findInstallation(flags);
   try {
     return await queryAgentTarget(flags);
   } catch (error) {
@@ -40,9 +40,9 @@ export async function findTarget(flags: ConnectionFlags & { readonly from?: stri
 /** Returns the OS user that runs the cluster's member on this machine, if this command runs as root. It doesn't matter with whose secret root logs in. */
 async function findMemberUser(flags: ConnectionFlags): Promise<Owner | undefined> {
   if (process.getuid?.() !== 0) return undefined;
-  const installed = installationOf(flags);
+  const installed = findInstallation(flags);
   if (installed !== undefined && "owner" in installed) return installed.owner;
-  const address = await clusterAddressOf(flags).catch(() => undefined); // the request to the agent will report the error
+  const address = await resolveClusterAddress(flags).catch(() => undefined); // the request to the agent will report the error
   const path = address?.flags.brokerCredentials;
   if (path !== undefined && /(?:^|\/)broker\/(?:admin|backup)\.nkey$/.test(path)) return ownerOf(path);
   const member = readableMember();
@@ -63,7 +63,7 @@ export async function runningTarget(flags: ConnectionFlags): Promise<FoundTarget
 async function queryAgentTarget(flags: ConnectionFlags): Promise<FoundTarget> {
   await using connection = await BrokerConnection.open(flags);
   const status = await connection.status("--from");
-  return { ...accessOfAgent(status, installationOf(flags)?.backups), cluster: connection.cluster, status };
+  return { ...accessOfAgent(status, findInstallation(flags)?.backups), cluster: connection.cluster, status };
 }
 
 /** Returns how to open the agent's target from this machine. The agent reports paths on its own machine. If such a file doesn't exist here, the installed copy is used instead. */

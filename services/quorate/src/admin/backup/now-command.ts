@@ -9,7 +9,7 @@ import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
 import { ProgressBar } from "../../terminal/progress-line";
-import { rateOf } from "../../terminal/rate";
+import { parseRate } from "../../terminal/rate";
 import { expectBulkData } from "../bulk-data";
 import { summaryText } from "./backup-output";
 import { BrokerConnection, type WantedBackup } from "./broker-connection";
@@ -50,7 +50,7 @@ export function nowCommand(): Command {
       explained(async () => {
         const isJson = wantsJson(flags);
         const { target, full = false, beginAnew } = flags;
-        const bytesPerSecond = flags.rate === undefined ? undefined : rateOf(flags.rate);
+        const bytesPerSecond = flags.rate === undefined ? undefined : parseRate(flags.rate);
         if (target === undefined && flags.encryptionKeyFile !== undefined)
           throw usageError("--encryption-key-file needs --target. The agent has its own key.");
         if (flags.unencrypted && (target === undefined || flags.encryptionKeyFile !== undefined))
@@ -155,7 +155,7 @@ async function backUpInProcess(
     abort.signal,
     (step) => progress({ kind: "progress", ...step }),
   );
-  return await denied.orResultOf(pendingBackup).catch(async (error: unknown) => {
+  return await denied.guard(pendingBackup).catch(async (error: unknown) => {
     abort.abort();
     await pendingBackup.catch(() => undefined);
     throw error;

@@ -1,10 +1,10 @@
 import {
   findHistory,
   HistoryChoiceError,
-  linksOf,
+  chainLinksById,
   planDiscard,
   planExpiry,
-  spoiledIn,
+  unusableBackupIds,
   type BackupRepository,
   type History,
   type Manifest,
@@ -111,8 +111,8 @@ function planRemoval(contents: TargetContents, policy: RetentionPolicy | undefin
   if (policy === undefined && discarded.length === 0)
     throw usageError("Say what to remove: --remove-history with a history above, or a --keep-* option.");
   const staying = histories.filter((history) => !discarded.includes(history));
-  const unusableIds = spoiledIn(contents);
-  if (!staying.some(({ backups }) => linksOf(backups.filter(({ id }) => !unusableIds.has(id))).size > 0))
+  const unusableIds = unusableBackupIds(contents);
+  if (!staying.some(({ backups }) => chainLinksById(backups.filter(({ id }) => !unusableIds.has(id))).size > 0))
     throw new CommandError("No backup that can be restored would be left, so nothing is removed.");
   const removed = new Set(planDiscard(contents, discarded));
   if (policy !== undefined)

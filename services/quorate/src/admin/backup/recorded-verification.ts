@@ -2,7 +2,7 @@ import { PointUnavailableError, type BackupRepository, type Manifest } from "@qu
 import { CORRUPTION_CODES, recordVerification } from "@quorate/backup-agent";
 import { hasErrorCode } from "@quorate/base";
 import { readBrokerFirstLine } from "@quorate/transport-nats";
-import { choosesCluster, clusterAddressOf } from "../../connection/cluster-resolver";
+import { choosesCluster, resolveClusterAddress } from "../../connection/cluster-resolver";
 import { BrokerConnection } from "./broker-connection";
 import type { StoreFlags } from "./target-access";
 import { UnusableBackupsError } from "./verify-backups";
@@ -20,7 +20,7 @@ export async function recorded(
     if (await isClusterStopped(flags)) return;
     await using connection = await BrokerConnection.open(flags, "backup");
     if (connection.cluster !== repository.cluster) return;
-    await connection.denied.orResultOf(recordVerification({ hasPassed, backups }, connection));
+    await connection.denied.guard(recordVerification({ hasPassed, backups }, connection));
   };
   const recordFailure = async (error: unknown): Promise<void> => {
     const { manifests, problems } = await repository.list(() => false);
@@ -46,7 +46,7 @@ export async function recorded(
 
 /** Returns true if no broker's port is open. This is faster than a NATS connection, which would retry for two seconds. */
 async function isClusterStopped(flags: StoreFlags): Promise<boolean> {
-  const { servers } = await clusterAddressOf(flags, "backup");
+  const { servers } = await resolveClusterAddress(flags, "backup");
   const options = { timeoutMs: PORT_PROBE_TIMEOUT_MS, signal: new AbortController().signal };
   const probes = await Promise.allSettled(servers.split(",").map((url) => readBrokerFirstLine(url, options)));
   return probes.every((probe) => probe.status === "rejected" && hasErrorCode(probe.reason, ["ECONNREFUSED"]));

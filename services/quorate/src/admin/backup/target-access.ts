@@ -4,7 +4,7 @@ import { isAbsolute } from "node:path";
 import {
   BackupKey,
   BackupRepository,
-  clustersIn,
+  listClusterNames,
   isExpectedBackupError,
   openBlobStore,
   type BlobStore,
@@ -13,13 +13,13 @@ import {
 import { asError } from "@quorate/base";
 import type { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { installationOf } from "../../connection/cluster-resolver";
-import { clusterAddressOf } from "../../connection/cluster-resolver";
+import { findInstallation } from "../../connection/cluster-resolver";
+import { resolveClusterAddress } from "../../connection/cluster-resolver";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { NoAgentError } from "./broker-connection";
 import { findTarget, runningTarget } from "./find-target";
-import { ofCluster, rememberedIn } from "../restore/remembered-backups";
+import { filterByCluster, findRememberedBackups } from "../restore/remembered-backups";
 import { useS3Settings } from "../../connection/s3-settings";
 
 export interface StoreFlags extends OutputFlags {
@@ -60,10 +60,10 @@ export async function withRepository<T>(
   const cluster = target?.cluster ?? (await resolveClusterName(store, flags));
   const repository = new BackupRepository({ cluster, key }, { store });
   // With --from, a cluster is queried only if the flags or admin/env.sh name it. A broker on this machine may belong to another cluster.
-  const isClusterNamed = flags.dataDir !== undefined || installationOf(flags) !== undefined;
+  const isClusterNamed = flags.dataDir !== undefined || findInstallation(flags) !== undefined;
   const running = target ?? (isClusterNamed ? await runningTarget(flags) : undefined);
-  const remembered = await rememberedIn({ target: from, s3Files: target?.s3Files }, flags.dataDir, running);
-  const ownBackups = ofCluster(remembered, cluster);
+  const remembered = await findRememberedBackups({ target: from, s3Files: target?.s3Files }, flags.dataDir, running);
+  const ownBackups = filterByCluster(remembered, cluster);
   // Only a running agent reports `createdAt`. The history that a stopped member remembers may have been replaced since.
   const reportedByAgent = ownBackups.find(({ createdAt }) => createdAt !== undefined);
   const history = target?.status?.histories?.own ?? reportedByAgent?.history;
@@ -76,9 +76,9 @@ export async function withRepository<T>(
  * @throws {CommandError} The store has only backups of other clusters, or has several and none is chosen.
  */
 async function resolveClusterName(store: BlobStore, flags: StoreFlags): Promise<string> {
-  if (flags.dataDir !== undefined) return (await clusterAddressOf(flags)).cluster;
+  if (flags.dataDir !== undefined) return (await resolveClusterAddress(flags)).cluster;
   const requested = flags.cluster ?? process.env["QUORATE_CLUSTER"];
-  const clusters = await clustersIn(store, printWarning);
+  const clusters = await listClusterNames(store, printWarning);
   const [only = "none"] = clusters;
   if (clusters.length === 0 || (requested ? clusters.includes(requested) : clusters.length === 1)) return requested || only;
   const names = clusters.map((name) => `"${name}"`).join(", ");

@@ -2,8 +2,8 @@
 import { tmpdir } from "node:os";
 import {
   BackupRemovedError,
-  chainOf,
-  linksOf,
+  requireChain,
+  chainLinksById,
   type BackupRepository,
   type Manifest,
   type RestorePlan,
@@ -80,7 +80,7 @@ async function verifyAllChecksums(repository: BackupRepository): Promise<void> {
   // Problems of listed backups are left out here, because reading them below finds these again.
   const faults = problems.filter((problem) => !listed.some((manifest) => manifest.id === problem.id));
   for (const { error } of faults) process.stderr.write(textLine(error.message));
-  const links = linksOf(manifests);
+  const links = chainLinksById(manifests);
   const bad = new Set<Manifest>();
   const bar = new ProgressBar(process.stderr);
   const totalBytes = manifests.reduce((sum, { data }) => sum + data.bytes, 0);
@@ -93,7 +93,7 @@ async function verifyAllChecksums(repository: BackupRepository): Promise<void> {
   for (const manifest of manifests) {
     try {
       const link = links.get(manifest.id);
-      if (link === undefined) chainOf(manifests, manifest.id); // throws an error that names the missing backup
+      if (link === undefined) requireChain(manifests, manifest.id); // throws an error that names the missing backup
       await repository.verify(manifest, progress).finally(() => bar.clear());
       earlierBytes += manifest.data.bytes;
       const parent = link?.before?.backup;

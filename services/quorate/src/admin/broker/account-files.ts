@@ -9,7 +9,7 @@ import {
   type PlannedLogin,
 } from "@quorate/broker";
 import type { ClusterName } from "@quorate/protocol";
-import { loginOf, loginOfUser } from "@quorate/transport-nats";
+import { inboxTokenForKey, inboxTokenForUser } from "@quorate/transport-nats";
 import { usageError } from "../../terminal/command-error";
 
 export interface AccountFlags {
@@ -47,7 +47,7 @@ export function importingAccounts({ account, importers, anyClient }: AccountFlag
     if (!ACCOUNT.test(name)) throw usageError(`--importers "${entry}" is not ACCOUNT=USER.`);
     if (name === account)
       throw usageError(`--importers: ${name} is the cluster's own account. Its applications are --clients.`);
-    return { name, login: PUBLIC_KEY.test(user) ? loginOf(user) : loginOfUser(user) };
+    return { name, login: PUBLIC_KEY.test(user) ? inboxTokenForKey(user) : inboxTokenForUser(user) };
   });
   return [...Map.groupBy(users, ({ name }) => name)].map(([name, accountUsers]) => ({
     name,

@@ -1,7 +1,7 @@
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import {
   brokerConfigCommand,
   permissionsFileText,
@@ -78,7 +78,7 @@ describe("quorate broker-config", () => {
 
   it("tells the broker of a member who hears which prefixes, until --events all", () => {
     const heard = (): unknown =>
-      applicationLogins(join(out, "credentials")).map(({ eventPrefixes: hears }) => hears?.map(textOf));
+      applicationLogins(join(out, "credentials")).map(({ eventPrefixes: hears }) => hears?.map(decodeUtf8));
     write({ events: "a=x/,a=y%2c/" });
     expect(heard()).toEqual([["x/", "y,/"], []]);
     rmSync(join(out, "permissions.conf"));

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { hexId, parseHexId, messageOf } from "@quorate/base";
-import { BrokerAccessError, identityIn, type BrokerIdentity } from "@quorate/transport-nats";
+import { BrokerAccessError, readBrokerIdentity, type BrokerIdentity } from "@quorate/transport-nats";
 import { Subjects, type BrokerRole } from "@quorate/wire";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
@@ -14,7 +14,7 @@ import {
   writeEventPrefixes,
   type ImportingAccount,
   type PlannedLogin,
-  secretPathOf,
+  findSecretPath,
   streamsText,
   writeNewCredentials,
 } from "@quorate/broker";
@@ -153,7 +153,7 @@ export function brokerConfigCommand(): Command {
  * @throws {CommandError} A flag is invalid, or a file can't be used.
  */
 export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): string {
-  const cluster = clusterNameOf(flags.cluster);
+  const cluster = parseClusterFlag(flags.cluster);
   const outDir = resolve(flags.out);
   const directory = join(outDir, "credentials");
   const planned = plannedLogins(flags);
@@ -169,7 +169,7 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   const mayHaveSecret = (name: string): boolean =>
     operator?.kind !== "nsc" && (oldRights?.has(name) ?? existsSync(directory));
   const secretPath = (name: string): string =>
-    operator === undefined ? secretPathOf(directory, name) : join(directory, `${name}.creds`);
+    operator === undefined ? findSecretPath(directory, name) : join(directory, `${name}.creds`);
   const usersWithMissingSecret = planned
     .map(({ name }) => name)
     .filter((name) => mayHaveSecret(name) && !existsSync(secretPath(name)));
@@ -294,7 +294,7 @@ function operatorFiles(
 }
 
 function keptOrNewSecret(directory: string, name: string): Pick<User, "secret" | "inbox"> {
-  const secret = secretPathOf(directory, name);
+  const secret = findSecretPath(directory, name);
   return { secret, inbox: inboxTokenOf(readOrCreateIdentity(secret)) };
 }
 
@@ -307,7 +307,7 @@ function plannedCreds(directory: string, name: string): Pick<User, "secret" | "i
 /** Returns the identity in a secret file. Writes a new secret if the file doesn't exist. */
 function readOrCreateIdentity(path: string): BrokerIdentity {
   try {
-    return existsSync(path) ? identityIn(path) : { publicKey: writeNewCredentials(path) };
+    return existsSync(path) ? readBrokerIdentity(path) : { publicKey: writeNewCredentials(path) };
   } catch (cause) {
     if (cause instanceof BrokerAccessError) throw new CommandError(`${cause.message}.`, 1, { cause });
     throw cause;
@@ -406,7 +406,7 @@ export function plannedLogins(flags: Partial<Flags>): PlannedLogin[] {
   return planned;
 }
 
-export function clusterNameOf(text: string): ClusterName {
+export function parseClusterFlag(text: string): ClusterName {
   try {
     return parseClusterName(text);
   } catch (cause) {

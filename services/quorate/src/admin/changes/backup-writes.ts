@@ -15,7 +15,7 @@ import {
   type BackupChain,
   type Manifest,
 } from "@quorate/backup";
-import { maxOf, textOf } from "@quorate/base";
+import { maxOf, decodeUtf8 } from "@quorate/base";
 import type { QuorateClient } from "@quorate/client";
 import { ScratchHistory } from "@quorate/restore";
 import { CommandError } from "../../terminal/command-error";
@@ -41,7 +41,7 @@ export interface BackupReading {
 /** Where to split a span of revisions that one chain of backups doesn't cover. The two parts are read separately. With `gapReason`, the later part is a gap. */
 interface SpanSplit {
   readonly after: number;
-  readonly at: number;
+  readonly splitRevision: number;
   readonly gapReason?: string;
 }
 
@@ -69,7 +69,7 @@ export async function* backupWrites(
     split = splitOfRefusal(error, span, past);
   }
   if (split === undefined) return;
-  const splitRevision = Math.max(split.after, split.at);
+  const splitRevision = Math.max(split.after, split.splitRevision);
   yield* backupWrites({ after: split.after, until: splitRevision }, options);
   if (split.gapReason === undefined) yield* backupWrites({ after: splitRevision, until }, options);
   else yield { kind: "gap", gap: { after: splitRevision, until, why: split.gapReason } };
@@ -88,11 +88,11 @@ async function* readFromOneChain(
   const after = Math.max(span.after, sincePoint?.revision ?? 0);
   if (after >= until) return undefined;
   const fork = ownBackup.past.find(({ history }) => history === opened.history)?.revision ?? Infinity;
-  if (fork < until && choice.history === undefined) return { after, at: fork, gapReason: RESTORED_GAP_REASON };
+  if (fork < until && choice.history === undefined) return { after, splitRevision: fork, gapReason: RESTORED_GAP_REASON };
   const chain = historyStart(opened.point) < until ? opened.point : earlierChain(opened, until);
   if (chain === undefined)
-    return { after, at: until - 1, gapReason: "No backup has the state before this revision" };
-  if (historyStart(chain) > after) return { after, at: historyStart(chain) };
+    return { after, splitRevision: until - 1, gapReason: "No backup has the state before this revision" };
+  if (historyStart(chain) > after) return { after, splitRevision: historyStart(chain) };
   const replayed = await replay(opened, chain);
   await using history = replayed.history;
   ownBackup.check(history.lookUp);
@@ -103,7 +103,7 @@ async function* readFromOneChain(
   for (const { reached, events } of history.events(start, (key) => isSelected(key, selection))) {
     options.reached(reached);
     const writes = events.map(({ event: { kind, main, kv }, previous }): PastWrite => ({
-      key: textOf(kv.key),
+      key: decodeUtf8(kv.key),
       keyBytes: kv.key,
       revision: main,
       before: previous?.value,
@@ -184,5 +184,5 @@ function splitOfRefusal(error: unknown, { after, until }: RevisionSpan, past: re
   // The planner offers only the last revisions of backups, but the cluster may have been restored to a revision within one.
   const fork = lastBefore(past.map(({ revision }) => revision));
   const splitRevision = Math.max(fork, lastBefore(offered));
-  return { after, at: splitRevision, gapReason: splitRevision > 0 && splitRevision === fork ? RESTORED_GAP_REASON : refusal.message };
+  return { after, splitRevision, gapReason: splitRevision > 0 && splitRevision === fork ? RESTORED_GAP_REASON : refusal.message };
 }

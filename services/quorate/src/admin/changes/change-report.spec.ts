@@ -1,11 +1,11 @@
 import { utf8 } from "@quorate/base";
 import { ChangeReport } from "./change-report";
-import { selectionOf } from "./change-selection";
+import { parseChangeSelection } from "./change-selection";
 
 describe("ChangeReport", () => {
   it("offers no undo for a modified Job or Pod, which the undo would leave alone", async () => {
     const report = new ChangeReport({
-      selection: selectionOf(undefined, { kubernetesNamespace: "shop" }),
+      selection: parseChangeSelection(undefined, { kubernetesNamespace: "shop" }),
       period: { since: undefined, until: undefined },
       compare: {},
       timesOf: () => Promise.resolve(undefined),

@@ -1,5 +1,5 @@
 /** Decides which writes are shown, and counts what is left out. */
-import { copyOf } from "@quorate/base";
+import { copyBytes } from "@quorate/base";
 import type { RevisionTime } from "@quorate/inspection";
 import {
   ALWAYS_MANAGED,
@@ -98,7 +98,7 @@ export class ChangeReport {
     if (action === "created") this.beginsWithCreation ||= this.undoableKeys.size === 0;
     else if (action === "modified" && this.#isSkippedByUndo(key)) return;
     else if (this.undoableKeys.size <= SINGLE_KEYS_MAX && !this.undoableKeys.has(key))
-      this.undoableKeys.set(key, { key: copyOf(keyBytes), revision });
+      this.undoableKeys.set(key, { key: copyBytes(keyBytes), revision });
   }
 
   /** An undo leaves live Jobs, Pods, Leases and Events alone, so no command is offered for their modifications. */

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import { isSelected } from "../past/snapshot";
-import { selectionOf, type SelectionFlags } from "./change-selection";
+import { parseChangeSelection, type SelectionFlags } from "./change-selection";
 
 const PATHS = [
   ...[
@@ -24,7 +24,7 @@ const KINDS: Readonly<Record<string, string>> = { services: "Service", mice: "Mo
 
 /** Returns the paths that are read and then kept, once for each part that has them. */
 function selected(flags: SelectionFlags): string[] {
-  const { parts, has, hasKind } = selectionOf(utf8("/k"), flags);
+  const { parts, has, hasKind } = parseChangeSelection(utf8("/k"), flags);
   return parts
     .flatMap((range) => PATHS.filter((path) => isSelected(utf8(`/k/${path}`), { range, has: has! })))
     .filter((path) => hasKind!(`/k/${path}`, KINDS[path.split("/")[1]!]));
@@ -58,6 +58,6 @@ describe("the keys that quorate changes selects", () => {
     ["/registry/events/shop/a", { fromKey: true }, false],
     ["/registry/pods/", { prefix: true }, false],
   ])("are all noise for %s with %j: %s", (key, flags, expected) => {
-    expect(selectionOf(utf8(key), flags).isAllNoise).toBe(expected);
+    expect(parseChangeSelection(utf8(key), flags).isAllNoise).toBe(expected);
   });
 });

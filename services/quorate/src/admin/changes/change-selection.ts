@@ -1,5 +1,5 @@
 /** Turns the arguments of `quorate changes` into the keys to read. */
-import { afterPrefix, textOf, utf8 } from "@quorate/base";
+import { afterPrefix, decodeUtf8, utf8 } from "@quorate/base";
 import { between, everyKey, exactly, prefix, type KeyRange } from "@quorate/client";
 import {
   builtInKindNamed,
@@ -44,7 +44,7 @@ const BUSY_RESOURCES = ["events", "leases", "minions", "pods"];
  * @param key With a Kubernetes flag, the API server's prefix.
  * @throws {CommandError} The flags are invalid, or contradict each other.
  */
-export function selectionOf(key: Uint8Array | undefined, flags: SelectionFlags): ChangeSelection {
+export function parseChangeSelection(key: Uint8Array | undefined, flags: SelectionFlags): ChangeSelection {
   const { kubernetesNamespace: namespace, kind, name } = flags;
   if ((namespace ?? kind ?? name) === undefined) {
     const range = key === undefined ? everyKey() : keyRange(key, flags);
@@ -60,12 +60,12 @@ export function selectionOf(key: Uint8Array | undefined, flags: SelectionFlags):
     throw usageError(
       "--kubernetes-namespace, --kind and --name choose the keys, so leave out --from-key, --range-end and --exact.",
     );
-  const registryPrefix = key?.length ? textOf(key).replace(/\/?$/, "/") : REGISTRY_PREFIX;
+  const registryPrefix = key?.length ? decodeUtf8(key).replace(/\/?$/, "/") : REGISTRY_PREFIX;
   const builtIn = kind === undefined ? undefined : builtInKindNamed(kind);
   const mayBeOfKind = (registryKey: RegistryKey): boolean =>
     kind === undefined || builtInKindOf(registryKey) === builtIn?.kind;
   const has = (bytes: Uint8Array): boolean => {
-    const registryKey = parseRegistryKey(textOf(bytes), registryPrefix);
+    const registryKey = parseRegistryKey(decodeUtf8(bytes), registryPrefix);
     if (registryKey === undefined || registryKey.name !== (name ?? registryKey.name)) return false;
     return (namespace === undefined || isInNamespace(registryKey, namespace)) && mayBeOfKind(registryKey);
   };
@@ -85,7 +85,7 @@ export function selectionOf(key: Uint8Array | undefined, flags: SelectionFlags):
 
 /** True for the key of a lease or an event, and for a prefix that only such keys have. */
 function isNoisePrefix(key: Uint8Array): boolean {
-  const parsed = parseRegistryKey(`${textOf(key)}name`, REGISTRY_PREFIX);
+  const parsed = parseRegistryKey(`${decodeUtf8(key)}name`, REGISTRY_PREFIX);
   return parsed !== undefined && noiseOfKey(parsed) !== undefined;
 }
 

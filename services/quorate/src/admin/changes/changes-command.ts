@@ -6,23 +6,23 @@ import type { Command } from "commander";
 import { clusterCommand, exactOption, keyOptions, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { differenceOptions, type DifferenceFlags } from "../../output/differences";
-import { inParts, textLines, wantsJson } from "../../output/output-format";
+import { renderInChunks, textLines, wantsJson } from "../../output/output-format";
 import { printParts } from "../../output/print-parts";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { ProgressBar } from "../../terminal/progress-line";
 import { argToBytes } from "../../terminal/word-bytes";
 import type { BackupChoice } from "../restore/restore-flags";
-import { momentOf } from "../past/as-of";
-import { backupsOf } from "../past/find-backups";
+import { parseMoment } from "../past/as-of";
+import { findBackupsToRead } from "../past/find-backups";
 import { isReadable } from "../past/cluster-reads";
-import { timesOf } from "../past/past-keys";
+import { fetchRevisionTimes } from "../past/past-keys";
 import { isSnapshotFile, Snapshot } from "../past/snapshot";
 import { requireOwnSnapshot } from "../past/snapshot-origin";
 import { closingHints, JSON_OUTPUT, TextOutput, type ChangeOutput, type TimedGap } from "./change-output";
 import { ChangeReport } from "./change-report";
-import { selectionOf, type ChangeSelection, type SelectionFlags } from "./change-selection";
+import { parseChangeSelection, type ChangeSelection, type SelectionFlags } from "./change-selection";
 import { withJoinedGaps, type Gap, type PastItem } from "./past-item";
-import { hasTime, NO_TIMES, pastWrites, spanOf, type Period } from "./past-writes";
+import { hasTime, NO_TIMES, pastWrites, resolveRevisionSpan, type Period } from "./past-writes";
 import { snapshotWrites } from "./snapshot-writes";
 import { undoAdvice } from "./undo-commands";
 
@@ -83,7 +83,7 @@ async function showChanges(
   command: Command,
 ): Promise<void> {
   const output = wantsJson(flags) ? JSON_OUTPUT : new TextOutput();
-  const selection = selectionOf(key, flags);
+  const selection = parseChangeSelection(key, flags);
   const period = parsePeriod(flags);
   refuseMissingPath(flags.from);
   const isSnapshot = isSnapshotFile(flags.from);
@@ -94,7 +94,7 @@ async function showChanges(
       selection,
       period,
       compare: { showNoise, showSecrets: flags.showSecrets, spansWrites: isSnapshot },
-      timesOf: (revisions) => (isSnapshot ? Promise.resolve(undefined) : timesOf(revisions, client)),
+      timesOf: (revisions) => (isSnapshot ? Promise.resolve(undefined) : fetchRevisionTimes(revisions, client)),
     });
     try {
       await print(
@@ -140,8 +140,8 @@ function refuseMissingPath(from: string | undefined): void {
  * @throws {CommandError} One is invalid, or they are in the wrong order.
  */
 function parsePeriod(flags: ChangesFlags): Period {
-  const since = flags.since === undefined ? undefined : momentOf(flags.since, undefined, "--since");
-  const until = flags.until === undefined ? undefined : momentOf(flags.until, undefined, "--until");
+  const since = flags.since === undefined ? undefined : parseMoment(flags.since, undefined, "--since");
+  const until = flags.until === undefined ? undefined : parseMoment(flags.until, undefined, "--until");
   if (since === undefined || until === undefined) return { since, until };
   const isReversed =
     "time" in since
@@ -153,8 +153,8 @@ function parsePeriod(flags: ChangesFlags): Period {
 
 async function* fromHistory(context: RunContext, cluster: string | undefined): AsyncGenerator<PastItem, void> {
   const { flags, selection, period, client, bar } = context;
-  const span = await spanOf(period, selection, client);
-  const isEtcd = (await timesOf([span.until], client)) === undefined;
+  const span = await resolveRevisionSpan(period, selection, client);
+  const isEtcd = (await fetchRevisionTimes([span.until], client)) === undefined;
   if (isEtcd && flags.from !== undefined)
     throw new CommandError(
       `${hideQuotedCredentials(flags.from)} is no file. At an etcd, --from takes the file of one snapshot.`,
@@ -174,7 +174,7 @@ async function* fromHistory(context: RunContext, cluster: string | undefined): A
       beginsAfter: (flags.since ?? flags.from) === undefined ? beginsAfter : undefined,
       findBackups: (reason) => {
         bar.clear();
-        return (backups ??= backupsOf(flags, cluster, reason));
+        return (backups ??= findBackupsToRead(flags, cluster, reason));
       },
       reached: (revision) =>
         bar.show(
@@ -195,7 +195,7 @@ async function* fromSnapshot(context: RunContext): AsyncGenerator<PastItem, void
     );
   using snapshot = await Snapshot.open(flags.from!);
   await requireOwnSnapshot(snapshot, selection, client, selection.kubernetesPrefix);
-  const requestedSpan = await spanOf(period, selection, client);
+  const requestedSpan = await resolveRevisionSpan(period, selection, client);
   const span = period.since === undefined ? { ...requestedSpan, after: snapshot.revision } : requestedSpan;
   if (span.until < span.after)
     throw usageError(
@@ -231,12 +231,12 @@ async function print(
     }
     const changes = await report.add(item.writes);
     if (changes.length > 0) context.bar.clear();
-    await printParts(inParts(changes, (change) => output.change(change)));
+    await printParts(renderInChunks(changes, (change) => output.change(change)));
   }
 }
 
 async function withTime(gap: Gap, client: QuorateClient): Promise<TimedGap> {
-  const times = await timesOf([gap.after + 1, gap.until], client);
+  const times = await fetchRevisionTimes([gap.after + 1, gap.until], client);
   const first = times?.get(gap.after + 1);
   const last = times?.get(gap.until);
   return { ...gap, time: first && last && { ...last, earliest: first.earliest } };

@@ -4,7 +4,7 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import type { BackupChoice } from "../restore/restore-flags";
 import type { Moment } from "../past/as-of";
 import { currentHeader } from "../past/cluster-reads";
-import { inHistory, latestAt, timesOf } from "../past/past-keys";
+import { findRevisionInHistory, latestRevisionAt, fetchRevisionTimes } from "../past/past-keys";
 import { backupWrites } from "./backup-writes";
 import type { ChangeSelection } from "./change-selection";
 import { historyWrites } from "./history-writes";
@@ -42,24 +42,24 @@ export const NO_TIMES =
  *
  * @throws {CommandError} The period names a future revision, or a time at an etcd.
  */
-export async function spanOf(
+export async function resolveRevisionSpan(
   period: Period,
   selection: ChangeSelection,
   client: QuorateClient,
 ): Promise<RevisionSpan> {
   const { since, until } = period;
   const { revision: newest } = await currentHeader(selection, client);
-  if (hasTime(period) && (await timesOf([newest], client)) === undefined) throw usageError(NO_TIMES);
+  if (hasTime(period) && (await fetchRevisionTimes([newest], client)) === undefined) throw usageError(NO_TIMES);
   for (const moment of [since, until])
     if (moment !== undefined && "revision" in moment && moment.revision > newest + Number(moment === since))
       throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${newest}.`);
   const span = { after: EMPTY_REVISION, until: newest };
   if (since !== undefined)
     span.after =
-      "revision" in since ? since.revision - 1 : ((await inHistory(since, selection, client))?.revision ?? 0);
+      "revision" in since ? since.revision - 1 : ((await findRevisionInHistory(since, selection, client))?.revision ?? 0);
   if (until !== undefined)
     span.until =
-      "revision" in until ? until.revision : ((await latestAt(until.time, selection, client)) ?? newest);
+      "revision" in until ? until.revision : ((await latestRevisionAt(until.time, selection, client)) ?? newest);
   return { after: Math.max(span.after, EMPTY_REVISION), until: span.until };
 }
 

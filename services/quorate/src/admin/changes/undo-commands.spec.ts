@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import type { Command } from "commander";
-import { selectionOf, type SelectionFlags } from "./change-selection";
+import { parseChangeSelection, type SelectionFlags } from "./change-selection";
 import { changesCommand } from "./changes-command";
 import { undoAdvice, type UndoAdvice } from "./undo-commands";
 
@@ -9,7 +9,7 @@ const MANY = Array.from({ length: 6 }, (_, at) => `/registry/pods/shop/${at}`);
 function adviceFor(words: string, keys: readonly string[]): UndoAdvice {
   const command: Command = changesCommand().action(() => undefined);
   command.parse(words.split(" "), { from: "user" });
-  const selection = selectionOf(
+  const selection = parseChangeSelection(
     command.processedArgs[0] as Uint8Array | undefined,
     command.opts<SelectionFlags>(),
   );

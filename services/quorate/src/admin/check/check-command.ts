@@ -16,14 +16,14 @@ import { usageError } from "../../terminal/command-error";
 import {
   parseMemberOptions,
   natsWeaknesses,
-  planOfService,
-  planOfGateway,
-  planOfMember,
-  planOfNode,
+  serviceCheckPlan,
+  gatewayCheckPlan,
+  memberCheckPlan,
+  nodeCheckPlan,
   type CheckPlan,
   runChecks,
 } from "@quorate/member";
-import { exitCodeOf, formatOf, renderFindings } from "./check-output";
+import { exitCodeOf, parseFindingsFormat, renderFindings } from "./check-output";
 import { wholeNumber } from "../../terminal/whole-number";
 
 const DEFAULT_SYNC_MS = 1000;
@@ -40,14 +40,14 @@ const PLANNERS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) 
     const findings = warnings.map(optionWarning);
     for (const { flag, url, text, remedy } of options.natsUrl === undefined ? natsWeaknesses(options) : [])
       findings.push(warning(flag, { text: `${url} is INSECURE: ${text}`, remedy }));
-    const plan = planOfMember(options);
+    const plan = memberCheckPlan(options);
     // If the NATS port wasn't set explicitly, the member picks another one when it is busy. So that port isn't checked.
     const listens = plan.listens.filter(({ url }) => !choosesNatsPort || url !== options.listenNatsUrl);
     return { plan: { ...plan, listens }, findings: [ok("options", "understood"), ...findings] };
   },
-  "raft-node": planner(parseNodeOptions, planOfNode),
-  "kv-gateway": planner(parseGatewayOptions, planOfGateway),
-  "watch-fanout": planner(parseFanoutOptions, (options) => planOfService("watch-fanout", options)),
+  "raft-node": planner(parseNodeOptions, nodeCheckPlan),
+  "kv-gateway": planner(parseGatewayOptions, gatewayCheckPlan),
+  "watch-fanout": planner(parseFanoutOptions, (options) => serviceCheckPlan("watch-fanout", options)),
 };
 
 /** Builds `quorate check`. Its own options come first. The arguments after them are the process to check and its flags. */
@@ -66,7 +66,7 @@ export function checkProgram(): Command {
     .passThroughOptions()
     .argument("[process and its flags...]")
     .action(async (args: readonly string[], flags: { readonly output: string; readonly syncMs: string }) => {
-      const format = formatOf(flags.output);
+      const format = parseFindingsFormat(flags.output);
       const syncMs = wholeNumber("--sync-ms", flags.syncMs.trim() || "0", { max: 60_000 });
       const [first = ""] = args;
       const namesService = Object.keys(PLANNERS).includes(first);

@@ -8,7 +8,7 @@ export function exitCodeOf(findings: readonly Finding[]): 0 | 1 {
   return findings.some(({ state }) => state === "error") ? 1 : 0;
 }
 
-export function formatOf(text: string): "table" | "json" {
+export function parseFindingsFormat(text: string): "table" | "json" {
   if (text === "table" || text === "json") return text;
   throw usageError(`-o "${text}" is neither table nor json.`);
 }

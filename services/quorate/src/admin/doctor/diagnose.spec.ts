@@ -1,8 +1,8 @@
 import type { AgentStatus } from "@quorate/backup-agent";
 import type { MemberStatus } from "@quorate/client";
 import {
-  problemsOf,
-  verdictOf,
+  findProblems,
+  summarizeHealth,
   type BackupFacts,
   type MemberOverview,
   type Overview,
@@ -183,9 +183,9 @@ describe("quorate doctor", () => {
     const findings = diagnose(facts);
     const isMajority = ({ subject }: { readonly subject: string }): boolean => subject === "majority";
     expect(findings.filter((each) => each.state !== "ok" && !isMajority(each))).toEqual(
-      problemsOf(facts.overview!),
+      findProblems(facts.overview!),
     );
-    expect(findings.find(isMajority)?.state).toBe(verdictOf(facts.overview!).state);
+    expect(findings.find(isMajority)?.state).toBe(summarizeHealth(facts.overview!).state);
   });
 
   it("only warns of a faulty member while the others are a majority", () => {
@@ -261,7 +261,7 @@ describe("quorate doctor", () => {
     expect(troubles({ backups: { failure: "no agent is active" } })).toEqual([
       "warning backups: no agent is active",
     ]);
-    expect(troubles({ backups: { failure: "no agent is active" }, isOfKubernetes: true })).toEqual([]);
+    expect(troubles({ backups: { failure: "no agent is active" }, servesKubernetes: true })).toEqual([]);
     expect(troubles({ backups: agent })).toEqual(["warning backups: the last one is missing: no space"]);
   });
 

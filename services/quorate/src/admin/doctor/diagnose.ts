@@ -4,13 +4,13 @@ import {
   backupLagText,
   backupProblems,
   FAULT_TOLERANCE,
-  faultToleranceOf,
+  assessFaultTolerance,
   isUp,
   memoryText,
-  problemsOf,
-  reserveOf,
+  findProblems,
+  assessQuorum,
   singleServiceProblem,
-  sitesOf,
+  groupBySite,
   siteText,
   sizeText,
   type BackupFacts,
@@ -18,7 +18,7 @@ import {
   type MemberOverview,
   type Overview,
   shownRole,
-  witnessOf,
+  summarizeWitness,
   witnessText,
   expiryText,
   minuteText,
@@ -47,7 +47,7 @@ export interface DiagnosisInput {
   /** The backup agent's status, or the reason why no agent responds. `undefined` if no agent was queried. */
   readonly backups: BackupFacts | { readonly failure: string } | undefined;
   /** True if the cluster stores the data of a Kubernetes. Such a store is usually backed up by snapshots, without an agent. */
-  readonly isOfKubernetes?: boolean;
+  readonly servesKubernetes?: boolean;
   /** Hints about the numbers of members and brokers. */
   readonly shape: readonly Advice[];
   /** Findings of other checks. */
@@ -56,14 +56,14 @@ export interface DiagnosisInput {
 
 const SEVERITY: Readonly<Record<Finding["state"], number>> = { error: 0, warning: 1, ok: 2 };
 
-/** Returns the findings about a cluster that has a leader, the worst first. `problemsOf` finds the problems, as it does for the web UI. This file adds only the "ok" findings, and what only `quorate doctor` can detect. */
+/** Returns the findings about a cluster that has a leader, the worst first. `findProblems` finds the problems, as it does for the web UI. This file adds only the "ok" findings, and what only `quorate doctor` can detect. */
 export function diagnose(input: DiagnosisInput): Finding[] {
   const overview = input.overview ?? overviewFromStatuses(input);
   const { members } = overview;
   // Without an overview, a member that can't be queried from here may still be running, so it isn't judged.
   const membersWithKnownState = members.filter(({ state, isUnstarted }) => state !== undefined || isUnstarted);
-  const witness = witnessOf(members);
-  const sites = sitesOf(members);
+  const witness = summarizeWitness(members);
+  const sites = groupBySite(members);
   const standbySites = sites.filter(({ standby }) => standby).map(({ name }) => name);
   const findings = [
     majorityFinding(overview, input),
@@ -71,8 +71,8 @@ export function diagnose(input: DiagnosisInput): Finding[] {
       ? [...faultToleranceFindings(input.overview), ...gatewayChoiceFindings(input.overview)]
       : []),
     ...(input.overview
-      ? problemsOf(overview)
-      : problemsOf({ ...overview, members: membersWithKnownState }, { hasLeader: true, heals: undefined })),
+      ? findProblems(overview)
+      : findProblems({ ...overview, members: membersWithKnownState }, { hasLeader: true, heals: undefined })),
     ...input.members.flatMap(clientAddressFindings),
     // A topology that can't lose a site is the operator's choice, so it is no warning.
     ...sites.map((site) => ok(`site ${site.name}`, siteText(site))),
@@ -116,7 +116,7 @@ function overviewFromStatuses({ members, alarms }: DiagnosisInput): BasicOvervie
 }
 
 function majorityFinding(overview: BasicOverview, input: DiagnosisInput): Finding {
-  const { voters, up, spare, state } = reserveOf(overview.members);
+  const { voters, up, spare, state } = assessQuorum(overview.members);
   const examined = input.members.filter(({ member }) =>
     hasVote({ role: roleOfLearnerFlag(member.isLearner) }),
   );
@@ -139,7 +139,7 @@ function majorityFinding(overview: BasicOverview, input: DiagnosisInput): Findin
     spare < 0
       ? `only ${count}, so writes wait`
       : `${count}, and the cluster survives the loss of ${spare === 0 ? "no" : spare} more ${spare === 1 ? "voter" : "voters"}`;
-  const remedyForTwoVoters = witnessOf(overview.members)
+  const remedyForTwoVoters = summarizeWitness(overview.members)
     ? "First follow the advice for the witness."
     : "Add a third voter.";
   const remedyIfAllAreUp = voters > 2 ? "Repair the network between the voters." : remedyForTwoVoters;
@@ -147,10 +147,10 @@ function majorityFinding(overview: BasicOverview, input: DiagnosisInput): Findin
   return { subject: "majority", state, text, ...(state !== "ok" && { remedy }) };
 }
 
-/** Returns a finding about the fault tolerance of the whole cluster, unless the finding about the majority or `problemsOf` already covers it. */
+/** Returns a finding about the fault tolerance of the whole cluster, unless the finding about the majority or `findProblems` already covers it. */
 function faultToleranceFindings(overview: Overview): Finding[] {
-  if (reserveOf(overview.members).spare <= 0 || singleServiceProblem(overview)) return [];
-  const { text } = faultToleranceOf(overview);
+  if (assessQuorum(overview.members).spare <= 0 || singleServiceProblem(overview)) return [];
+  const { text } = assessFaultTolerance(overview);
   // If a voter is down, the finding about the majority warns of it.
   return [ok(FAULT_TOLERANCE, text)];
 }
@@ -166,7 +166,7 @@ function clientAddressFindings(examined: ExaminedMember): Finding[] {
   const { member, status, failure, seen: overviewEntry } = examined;
   const { name } = member;
   if (cannotBeQueried(examined)) return [ok(name, "it has no client address to ask")];
-  // `problemsOf` already reports a member that is out of service.
+  // `findProblems` already reports a member that is out of service.
   if (overviewEntry ? !isUp(overviewEntry) : name === "" || status?.leaderId === 0n) return [];
   if (failure === undefined)
     return (status?.errors ?? []).map((text) =>
@@ -224,7 +224,7 @@ function serviceFindings({ details, time }: BasicOverview): Finding[] {
   ];
 }
 
-function backupFindings({ overview, backups, isOfKubernetes }: DiagnosisInput): Finding[] {
+function backupFindings({ overview, backups, servesKubernetes: isOfKubernetes }: DiagnosisInput): Finding[] {
   if (backups === undefined) return [];
   if ("failure" in backups && isOfKubernetes === true)
     return [
@@ -241,7 +241,7 @@ function backupFindings({ overview, backups, isOfKubernetes }: DiagnosisInput): 
       }),
     ];
   const problems = backupProblems(backups);
-  // `problemsOf` has listed the problems of an overview.
+  // `findProblems` has listed the problems of an overview.
   if (problems.length > 0) return overview?.details?.backups ? [] : problems;
   const texts = [`the last one has revision ${backups.last?.revision}`, backupLagText(backups) ?? []].flat();
   return [ok("backups", texts.join(", and "))];

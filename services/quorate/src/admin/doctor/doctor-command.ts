@@ -6,8 +6,8 @@ import {
   leaderlessCopyProblem,
   machineProblems,
   noLeaderProblem,
-  problemsOf,
-  situationOf,
+  findProblems,
+  getRemedyContext,
   type Overview,
 } from "@quorate/inspection";
 import type { Command } from "commander";
@@ -20,7 +20,7 @@ import { lacksInspection } from "../inspect/inspection-flags";
 import { readGauges } from "../inspect/quota-gauges";
 import { clusterAdvice } from "../../connection/cluster-advice";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { endpointFlagsOf, installationOf } from "../../connection/cluster-resolver";
+import { resolveEndpointFlags, findInstallation } from "../../connection/cluster-resolver";
 import { withClient, type ReachedCluster } from "../../connection/connection";
 import { homeStatus } from "../../connection/silent-home";
 import { withEtcdctlVariables } from "../../endpoints/endpoint-settings";
@@ -31,9 +31,9 @@ import { measurePings } from "./measure-pings";
 import {
   keptWritesFindings,
   lacksClientCertificate,
-  overviewAt,
+  fetchOverviewAt,
   secondClusterProblem,
-  statusAt,
+  probeStatus,
   type StatusProbe,
 } from "./other-members";
 import { securityFindings, checkServedCertificates } from "./security";
@@ -58,7 +58,7 @@ export function doctorCommand(): Command {
         const overview = await fetchOverview(client);
         // A leader that has just lost its quorum still reports itself as leader, but serves no other request.
         const hasLeader =
-          status?.leaderId !== 0n && (overview === undefined || situationOf(overview).hasLeader);
+          status?.leaderId !== 0n && (overview === undefined || getRemedyContext(overview).hasLeader);
         const listed = hasLeader ? await client.members() : undefined;
         const probes = await probeMembers(listed ?? overview?.members ?? [], flags, overview);
         const survey = { status, overview, probes };
@@ -66,7 +66,7 @@ export function doctorCommand(): Command {
           listed ? examine(client, listed, survey, flags, connection) : leaderlessFindings(survey),
           status &&
             secondClusterProblem({ status, overview }, probes, (url) =>
-              url === undefined ? fetchOverview(client) : overviewAt(url, flags),
+              url === undefined ? fetchOverview(client) : fetchOverviewAt(url, flags),
             ),
           keptWritesFindings(client, overview),
         ]);
@@ -93,18 +93,18 @@ function probeMembers(
   flags: OutputFlags,
   overview: Overview | undefined,
 ): Promise<StatusProbe[]> {
-  const endpoints = endpointFlagsOf(flags, process.env)?.endpoints.split(",") ?? [];
+  const endpoints = resolveEndpointFlags(flags, process.env)?.endpoints.split(",") ?? [];
   const urls = new Set([
     ...members.map(({ clientUrls }) => clientUrls.join()),
     ...(endpoints.length > 1 ? endpoints : []),
   ]);
-  return Promise.all([...urls].filter((url) => url !== "").map((url) => statusAt(url, flags, overview)));
+  return Promise.all([...urls].filter((url) => url !== "").map((url) => probeStatus(url, flags, overview)));
 }
 
 /** Returns the findings for a connected member that sees no leader. The other members may have one. Then nothing is wrong with them, and `quorate recover` would cause a split brain. */
 function leaderlessFindings({ status: ownStatus, overview, probes }: Survey): Finding[] {
   if (overview === undefined) return [noLeaderProblem()];
-  const { hasLeader } = situationOf(overview);
+  const { hasLeader } = getRemedyContext(overview);
   const membersWithLeader = overview.members.filter(({ role, state, clientUrls }) => {
     const status = probes.find(({ url }) => url === clientUrls.join())?.status;
     if (state !== undefined) return hasLeader && role === "leader";
@@ -116,11 +116,11 @@ function leaderlessFindings({ status: ownStatus, overview, probes }: Survey): Fi
     );
   });
   if (membersWithLeader.length > 0)
-    return [cutOffProblem(membersWithLeader), ...(hasLeader ? problemsOf(overview) : machineProblems(overview))];
-  if (overview.isWithoutBroker === true) return problemsOf(overview);
+    return [cutOffProblem(membersWithLeader), ...(hasLeader ? findProblems(overview) : machineProblems(overview))];
+  if (overview.isWithoutBroker === true) return findProblems(overview);
   const copy = leaderlessCopyProblem(overview.members);
   const cause = noLeaderProblem(overview.members);
-  const others = problemsOf(overview).filter(({ subject }) => subject !== cause.subject);
+  const others = findProblems(overview).filter(({ subject }) => subject !== cause.subject);
   return [...(copy ? [copy] : []), cause, ...others];
 }
 
@@ -173,7 +173,7 @@ async function examine(
       members,
       alarms,
       backups,
-      isOfKubernetes: backups !== undefined && "failure" in backups && (await servesKubernetes(client)),
+      servesKubernetes: backups !== undefined && "failure" in backups && (await servesKubernetes(client)),
       shape: topologyAdvice,
       others: [...clocks, ...certificates, ...quotas, ...pings],
     }),
@@ -215,7 +215,7 @@ function examineMember(member: Member, { probes, status: ownStatus, overview }: 
  */
 async function fetchBackupStatus(flags: OutputFlags, connection: ReachedCluster): Promise<DiagnosisInput["backups"]> {
   if (connection.isDevelopment) return undefined;
-  const isInstalled = installationOf(flags) !== undefined;
+  const isInstalled = findInstallation(flags) !== undefined;
   if (connection.servers.length === 0 && !isInstalled) return undefined;
   try {
     await using agents = await BrokerConnection.open(flags);

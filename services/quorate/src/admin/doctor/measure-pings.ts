@@ -1,13 +1,13 @@
 import { systemClock } from "@quorate/base";
 import { brokerAccess, measurePingInterval, type PingInterval } from "@quorate/transport-nats";
 import type { ConnectionFlags } from "../../connection/cluster-address";
-import { clusterAddressOf } from "../../connection/cluster-resolver";
+import { resolveClusterAddress } from "../../connection/cluster-resolver";
 import { withFoundLogin } from "../../connection/connection";
 import { PING_INTERVAL_MS_MAX } from "./broker-pings";
 
 /** Measures the ping interval at each broker that the flags name. A broker that can't be measured is left out. */
 export async function measurePings(connectionFlags: ConnectionFlags): Promise<PingInterval[]> {
-  const address = await clusterAddressOf(connectionFlags);
+  const address = await resolveClusterAddress(connectionFlags);
   const measure = (server: string): Promise<PingInterval | undefined> =>
     withFoundLogin(address, ({ flags }) => {
       const { login: _, ...access } = brokerAccess({ ...flags, natsUrl: [server] });

@@ -1,6 +1,6 @@
 import { hexId, messageOf } from "@quorate/base";
 import { QuorateError, type MemberStatus, type QuorateClient } from "@quorate/client";
-import { advised, reserveOf, type Overview, type Problem } from "@quorate/inspection";
+import { advised, assessQuorum, type Overview, type Problem } from "@quorate/inspection";
 import { compareCopies, isSameCluster, type Relation } from "@quorate/lineage";
 import type { Finding } from "@quorate/options";
 import type { ConnectionFlags } from "../../connection/cluster-address";
@@ -35,7 +35,7 @@ export function lacksClientCertificate(
 }
 
 /** Requests a member's status at its client address. This bypasses the brokers, because they may be partitioned or belong to another cluster. */
-export async function statusAt(
+export async function probeStatus(
   url: string,
   flags: ConnectionFlags,
   overview: Overview | undefined,
@@ -64,7 +64,7 @@ async function whyUntrusted(urls: string, flags: ConnectionFlags): Promise<strin
   return `the certificate of ${urls} is not signed by a trusted CA: give that CA with --cacert`;
 }
 
-export function overviewAt(url: string, flags: ConnectionFlags): Promise<Overview | undefined> {
+export function fetchOverviewAt(url: string, flags: ConnectionFlags): Promise<Overview | undefined> {
   return withClientAt(url, flags, (client) => client.inspection.overview()).catch(() => undefined);
 }
 
@@ -129,7 +129,7 @@ export async function keptWritesFindings(
 
 function leaderWithMajority(overview: Overview | undefined): string | undefined {
   const members = overview?.members ?? [];
-  return reserveOf(members).spare < 0 ? undefined : members.find(({ role }) => role === "leader")?.id;
+  return assessQuorum(members).spare < 0 ? undefined : members.find(({ role }) => role === "leader")?.id;
 }
 
 function withClientAt<T>(

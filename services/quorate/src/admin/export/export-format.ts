@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import { hexId, hexOf, parseHexId, printable } from "@quorate/base";
+import { hexId, bytesToHex, parseHexId, printable } from "@quorate/base";
 import type { KeyValueFields } from "@quorate/client";
 import * as z from "zod";
 import { base64 } from "../../output/kv-json";
@@ -139,15 +139,15 @@ export function encodeUsers({ roles, ...otherFields }: ExportedUsers): string {
       name,
       permissions: permissions.map(({ access, start, end }) => ({
         access,
-        start: hexOf(start),
-        ...(end && { end: hexOf(end) }),
+        start: bytesToHex(start),
+        ...(end && { end: bytesToHex(end) }),
       })),
     })),
   });
 }
 
 export function encodeQuota({ quota: owner, limits }: ExportedQuota): string {
-  return toJsonLine({ quota: "user" in owner ? owner : { prefix: hexOf(owner.prefix) }, limits });
+  return toJsonLine({ quota: "user" in owner ? owner : { prefix: bytesToHex(owner.prefix) }, limits });
 }
 
 export function encodeLease({ id: leaseId, grantedTtl, remainingTtl }: ExportedLease): string {

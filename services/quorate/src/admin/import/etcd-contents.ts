@@ -1,5 +1,5 @@
 import { binaryString } from "@quorate/base";
-import { type DatabaseReader, etcdAuthRows, etcdChanges, etcdLeases, quotasIn } from "@quorate/etcd-data";
+import { type DatabaseReader, etcdAuthRows, etcdChanges, etcdLeases, readSnapshotQuotas } from "@quorate/etcd-data";
 import { signedId } from "@quorate/protocol";
 import { decodeEtcdAuth } from "@quorate/wire";
 import type { ExportedQuota, ExportedUsers } from "../export/export-format";
@@ -34,7 +34,7 @@ export class EtcdContents implements ImportSource {
       importedLease(id, Number(ttlSeconds), Number(remainingSeconds || ttlSeconds)),
     );
     this.users = readEtcdUsers(reader);
-    this.quotas = quotasIn(reader).map(({ prefix, user, limits }) => ({
+    this.quotas = readSnapshotQuotas(reader).map(({ prefix, user, limits }) => ({
       quota: user === "" ? { prefix } : { user },
       limits,
     }));

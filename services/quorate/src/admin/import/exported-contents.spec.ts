@@ -12,7 +12,7 @@ import {
   encodeUsers,
   type ExportedUsers,
 } from "../export/export-format";
-import { contentsOf } from "./file-contents";
+import { openImportSource } from "./file-contents";
 import type { ImportSource } from "./import-source";
 import { InputFile } from "@quorate/etcd-data";
 
@@ -37,7 +37,7 @@ function read(text: string | Uint8Array, checkHash = true): { source: ImportSour
   const path = join(directory, "export.jsonl");
   writeFileSync(path, text);
   using file = new InputFile(path);
-  const source = contentsOf(file, { checkHash });
+  const source = openImportSource(file, { checkHash });
   const keys = [...source.keys()].map(({ key, value, lease }) => [
     Buffer.from(key).toString("latin1"),
     Buffer.from(value).toString("latin1"),

@@ -12,7 +12,7 @@ import {
   type ExportLine,
   type ExportTrailer,
 } from "../export/export-format";
-import { linesOf, reasonOf, type NumberedLine } from "./file-lines";
+import { readNumberedLines, describeDecodeError, type NumberedLine } from "./file-lines";
 import { importedLease, type CurrentKey, type ImportedLease, type ImportSource } from "./import-source";
 import type { InputFile } from "@quorate/etcd-data";
 
@@ -44,7 +44,7 @@ export class ExportedContents implements ImportSource {
     let previous: Uint8Array | undefined;
     let users: ExportedUsers | undefined;
     let keys = 0;
-    for (const numbered of linesOf(file)) {
+    for (const numbered of readNumberedLines(file)) {
       const { number, text } = numbered;
       if (trailer !== undefined) throw this.#corruptionError(number, "something follows the last line");
       if (header === undefined) {
@@ -88,7 +88,7 @@ export class ExportedContents implements ImportSource {
   }
 
   *keys(): Generator<CurrentKey> {
-    const lines = linesOf(this.file);
+    const lines = readNumberedLines(this.file);
     lines.next(); // the header
     for (const numbered of lines) {
       const line = this.#parseLine(numbered);
@@ -101,7 +101,7 @@ export class ExportedContents implements ImportSource {
     try {
       header = decodeHeader(text);
     } catch (cause) {
-      throw new CommandError(`${this.file.path} is not an export: ${reasonOf(cause)}`, 1, { cause });
+      throw new CommandError(`${this.file.path} is not an export: ${describeDecodeError(cause)}`, 1, { cause });
     }
     if (header.version > EXPORT_VERSION) {
       throw new CommandError(
@@ -120,7 +120,7 @@ export class ExportedContents implements ImportSource {
         throw new CommandError(
           `${this.file.path} is cut short: it ends within line ${number}. Nothing was imported`,
         );
-      throw this.#corruptionError(number, reasonOf(cause), cause);
+      throw this.#corruptionError(number, describeDecodeError(cause), cause);
     }
   }
 

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { editedText, FILE_HEAD_BYTES, fileKindOf, hexOf } from "@quorate/base";
+import { editedText, FILE_HEAD_BYTES, detectFileKind, bytesToHex } from "@quorate/base";
 import {
   CorruptDatabaseError,
   DatabaseReader,
@@ -12,7 +12,7 @@ import { DecodeError } from "@quorate/protocol";
 import { CommandError } from "../../terminal/command-error";
 import { EtcdContents } from "./etcd-contents";
 import { ExportedContents } from "./exported-contents";
-import { linesOf } from "./file-lines";
+import { readNumberedLines } from "./file-lines";
 import type { ImportSource } from "./import-source";
 import { refuseStaleDatabase, type StaleFlags } from "./stale-database";
 import { TypedContents } from "./typed-contents";
@@ -22,7 +22,7 @@ import { TypedContents } from "./typed-contents";
  *
  * @throws {CommandError} The file is corrupt, or its format can't be imported.
  */
-export function contentsOf(
+export function openImportSource(
   file: InputFile,
   options: StaleFlags & { readonly checkHash: boolean },
 ): ImportSource {
@@ -30,7 +30,7 @@ export function contentsOf(
   if (file.size === 0) throw unsupportedFileError(file, "empty, or a pipe");
   const head = file.readAt(0, FILE_HEAD_BYTES);
   const text = editedText(head).trimStart();
-  const kind = fileKindOf(head);
+  const kind = detectFileKind(head);
   if (kind === undefined && text.startsWith("{")) return jsonContents(file, options);
   // A tar archive may contain a database at the offset of bbolt's second meta page, and so look like a database itself.
   if (kind?.endsWith("archive") !== true && isDatabase(file.readAt)) {
@@ -51,7 +51,7 @@ export function contentsOf(
 }
 
 function jsonContents(file: InputFile, options: { readonly checkHash: boolean }): ImportSource {
-  const [first] = linesOf(file);
+  const [first] = readNumberedLines(file);
   const line = first?.text.trim() ?? "";
   if (/^\{\s*"header"\s*:/.test(line)) throw unsupportedFileError(file, "the output of `get -w json`");
   if (line === "{") throw unsupportedFileError(file, "JSON that is spread over several lines");
@@ -101,6 +101,6 @@ export function checkSnapshotDigest({
   const digest = createHash("sha256");
   const end = size - SNAPSHOT_DIGEST_BYTES;
   for (let offset = 0; offset < end; offset += READ_BYTES) digest.update(readAt(offset, Math.min(READ_BYTES, end - offset)));
-  if (digest.digest("hex") !== hexOf(readAt(end, SNAPSHOT_DIGEST_BYTES)))
+  if (digest.digest("hex") !== bytesToHex(readAt(end, SNAPSHOT_DIGEST_BYTES)))
     throw new CommandError(`${path} is corrupt: its digest does not match its contents`);
 }

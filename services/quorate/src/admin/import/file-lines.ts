@@ -1,4 +1,4 @@
-import { textEncodingOf, messageOf } from "@quorate/base";
+import { detectTextEncoding, messageOf } from "@quorate/base";
 import { ZodError } from "zod";
 import { CommandError } from "../../terminal/command-error";
 import { EXPORT_LINE_BYTES_MAX } from "../export/export-format";
@@ -22,8 +22,8 @@ export interface NumberedLine {
  *
  * @throws {CommandError} A line is too long, or isn't text.
  */
-export function* linesOf({ path, size, readAt }: InputFile): Generator<NumberedLine, void> {
-  const decoder = new TextDecoder(textEncodingOf(readAt(0, 2)), { fatal: true });
+export function* readNumberedLines({ path, size, readAt }: InputFile): Generator<NumberedLine, void> {
+  const decoder = new TextDecoder(detectTextEncoding(readAt(0, 2)), { fatal: true });
   const decode = (offset: number): string => {
     try {
       return decoder.decode(readAt(offset, Math.min(READ_BYTES, size - offset)), { stream: offset < size });
@@ -51,7 +51,7 @@ export function* linesOf({ path, size, readAt }: InputFile): Generator<NumberedL
 }
 
 /** Says why a line could not be decoded. */
-export function reasonOf(error: unknown): string {
+export function describeDecodeError(error: unknown): string {
   if (!(error instanceof ZodError)) return messageOf(error);
   const [issue] = error.issues;
   return `${issue?.path.join(".") ?? ""} ${issue?.message ?? ""}`.trim();

@@ -4,7 +4,7 @@ import { CommandError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, renderCounts, textLine } from "../../output/output-format";
-import { contentsOf } from "./file-contents";
+import { openImportSource } from "./file-contents";
 import type { CurrentKey, ImportSource } from "./import-source";
 import { ImportTarget } from "./import-target";
 import { systemReason } from "@quorate/options";
@@ -54,7 +54,7 @@ export function importCommand(): Command {
     .action(async (path: string, flags: ImportFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       using file = openInput(path);
-      const contents = contentsOf(file, { ...flags, checkHash: flags.skipHashCheck !== true });
+      const contents = openImportSource(file, { ...flags, checkHash: flags.skipHashCheck !== true });
       await withClient({ ...flags, changesSharedLeases: true }, (client) =>
         importContents(contents, client, flags),
       );

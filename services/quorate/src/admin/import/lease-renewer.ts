@@ -7,7 +7,7 @@ const CHECK_EVERY_MS = 500;
 
 /** Renews the imported leases until the import ends. Otherwise a lease could expire and delete its keys. */
 export class LeaseRenewer implements AsyncDisposable {
-  readonly #renewals = new Map<bigint, { readonly lease: ImportedLease; at: number }>();
+  readonly #renewals = new Map<bigint, { readonly lease: ImportedLease; dueAt: number }>();
   readonly #timer: NodeJS.Timeout;
   #renewing: Promise<void> = Promise.resolve();
   #isRenewing = false;
@@ -21,7 +21,7 @@ export class LeaseRenewer implements AsyncDisposable {
 
   /** Starts to renew the lease. */
   granted(lease: ImportedLease): void {
-    this.#renewals.set(lease.id, { lease, at: nextRenewalTime(lease) });
+    this.#renewals.set(lease.id, { lease, dueAt: nextRenewalTime(lease) });
   }
 
   /**
@@ -45,10 +45,10 @@ export class LeaseRenewer implements AsyncDisposable {
   async #renew(now: number): Promise<void> {
     this.#isRenewing = true;
     try {
-      const due = [...this.#renewals.values()].filter(({ at }) => at <= now);
+      const due = [...this.#renewals.values()].filter(({ dueAt: at }) => at <= now);
       await forEachConcurrently(due, async (entry) => {
         await this.target.renew(entry.lease);
-        entry.at = nextRenewalTime(entry.lease);
+        entry.dueAt = nextRenewalTime(entry.lease);
       });
     } catch (error) {
       this.#failure ??= error;

@@ -1,6 +1,6 @@
 import { realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { hasSnapshotDigest, stalenessOf, type DatabaseReader, type InputFile } from "@quorate/etcd-data";
+import { hasSnapshotDigest, detectStaleness, type DatabaseReader, type InputFile } from "@quorate/etcd-data";
 import { isEtcdFencedOff, isSeenRestore } from "@quorate/member";
 import { Option } from "commander";
 import { printWarning } from "../../output/print-warning";
@@ -30,7 +30,7 @@ export function refuseStaleDatabase(
   const { path, size, readAt } = file;
   if (hasSnapshotDigest(size) || acceptStale === true) return;
   if (
-    stalenessOf(reader, readAt) === "left-behind" ||
+    detectStaleness(reader, readAt) === "left-behind" ||
     isSeenRestore(path) ||
     isInTakenOverDirectory(realpathSync(path))
   )

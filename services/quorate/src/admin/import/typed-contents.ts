@@ -1,7 +1,7 @@
 import { binaryString } from "@quorate/base";
 import { CommandError } from "../../terminal/command-error";
 import { decodeTypedKey } from "../export/export-format";
-import { linesOf, reasonOf, type NumberedLine } from "./file-lines";
+import { readNumberedLines, describeDecodeError, type NumberedLine } from "./file-lines";
 import type { CurrentKey, ImportSource } from "./import-source";
 import type { InputFile } from "@quorate/etcd-data";
 
@@ -19,7 +19,7 @@ export class TypedContents implements ImportSource {
    */
   constructor(private readonly file: InputFile) {
     const lineOfKey = new Map<string, number>();
-    for (const line of linesOf(file)) {
+    for (const line of readNumberedLines(file)) {
       const name = binaryString(this.#parseKey(line).key);
       const earlier = lineOfKey.get(name);
       if (earlier !== undefined) throw this.#invalidLineError(line, `its key is also on line ${earlier}`);
@@ -29,14 +29,14 @@ export class TypedContents implements ImportSource {
   }
 
   *keys(): Generator<CurrentKey> {
-    for (const line of linesOf(this.file)) yield this.#parseKey(line);
+    for (const line of readNumberedLines(this.file)) yield this.#parseKey(line);
   }
 
   #parseKey(line: NumberedLine): CurrentKey {
     try {
       return { ...decodeTypedKey(line.text), lease: 0n };
     } catch (cause) {
-      throw this.#invalidLineError(line, reasonOf(cause));
+      throw this.#invalidLineError(line, describeDecodeError(cause));
     }
   }
 

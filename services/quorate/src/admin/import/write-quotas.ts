@@ -1,4 +1,4 @@
-import { hexOf } from "@quorate/base";
+import { bytesToHex } from "@quorate/base";
 import type { QuorateClient } from "@quorate/client";
 import { forEachConcurrently, withRetries } from "../../connection/retries";
 import type { ExportedQuota } from "../export/export-format";
@@ -27,5 +27,5 @@ function ownerKey({
   readonly prefix?: Uint8Array | undefined;
   readonly user?: string | undefined;
 }): string {
-  return prefix === undefined ? `user ${user}` : hexOf(prefix);
+  return prefix === undefined ? `user ${user}` : bytesToHex(prefix);
 }

@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { decodeUtf8, utf8 } from "@quorate/base";
 import type { KeyRange, QuorateClient } from "@quorate/client";
 import { writeUsers } from "./write-users";
 
@@ -28,7 +28,7 @@ describe("writeUsers", () => {
         users: [],
         roles: [{ name, permissions }],
       });
-      expect(granted.map((range) => [textOf(range.start), range.end && textOf(range.end)])).toEqual(expected);
+      expect(granted.map((range) => [decodeUtf8(range.start), range.end && decodeUtf8(range.end)])).toEqual(expected);
     },
   );
 });

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { BackupKey } from "@quorate/backup";
-import { secretPathOf } from "@quorate/broker";
+import { findSecretPath } from "@quorate/broker";
 import { replaceFile, readSmallFile } from "@quorate/files";
 import { AdminFiles, ADMINISTRATOR, PLAN_FILE, type ClusterPlan } from "../../installation/admin-files";
 import { PORTS, SECRETS, urlOf } from "../../installation/layout";
@@ -85,13 +85,13 @@ export class ClusterDirectory {
       ])
         rmSync(path, { recursive: true, force: true });
     const replaced = this.applications.filter(
-      (name) => this.hasHandedOutSecrets && !existsSync(secretPathOf(this.#natsSecrets, `client-${name}`)),
+      (name) => this.hasHandedOutSecrets && !existsSync(findSecretPath(this.#natsSecrets, `client-${name}`)),
     );
     for (const member of plan.members) checkHosts({ kind: "members", ...member }, this.#certificates);
     // An application that was revoked must not get its former secret back.
     for (const name of newApplications)
       if (!this.applications.includes(name))
-        rmSync(secretPathOf(this.#natsSecrets, `client-${name}`), { force: true });
+        rmSync(findSecretPath(this.#natsSecrets, `client-${name}`), { force: true });
     writeFiles(this.#admin, { [PLAN_FILE]: `${JSON.stringify(plan, undefined, 2)}\n` });
     this.#makeSecrets(plan, [...new Set([ADMINISTRATOR, ...this.applications, ...newApplications])]);
     if (s3Credentials !== undefined) writeFiles(this.#admin, { [SECRETS.s3]: s3Credentials });
@@ -111,7 +111,7 @@ export class ClusterDirectory {
     for (const name of this.applications)
       writeFiles(join(this.path, "applications", name), {
         ...readFiles(this.#certificates.directoryOf({ kind: "clients", name })),
-        "nats.nkey": readSmallFile(secretPathOf(credentials, `client-${name}`)).toString(),
+        "nats.nkey": readSmallFile(findSecretPath(credentials, `client-${name}`)).toString(),
       });
     writeFiles(this.#admin, { [ENVIRONMENT_FILE]: this.#environmentScript(plan) });
     return replaced;

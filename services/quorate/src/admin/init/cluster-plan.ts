@@ -7,7 +7,7 @@ import { addressProblem } from "@quorate/witness";
 import type { ClusterPlan, PlannedMember } from "../../installation/admin-files";
 import { LOCAL_BACKUPS } from "../../installation/layout";
 import { usageError } from "../../terminal/command-error";
-import { clusterNameOf } from "../broker/broker-config-command";
+import { parseClusterFlag } from "../broker/broker-config-command";
 
 /** What one run of `quorate init` requests. */
 export interface PlanRequest {
@@ -33,7 +33,7 @@ export function extendPlan(earlier: ClusterPlan | undefined, request: PlanReques
   const cluster = request.cluster ?? earlier?.cluster ?? CLUSTER_DEFAULT;
   if (earlier !== undefined && cluster !== earlier.cluster)
     throw usageError(`This directory belongs to the cluster ${earlier.cluster}. Give another --out.`);
-  clusterNameOf(cluster);
+  parseClusterFlag(cluster);
   const { forget = [] } = request;
   const dropped = earlier?.members.filter(({ name }) => forget.includes(name)) ?? [];
   const members = earlier?.members.filter((member) => !dropped.includes(member)) ?? [];
@@ -72,7 +72,7 @@ function chooseBackupTarget({ backupTarget, localBackups }: PlanRequest, earlier
  *
  * @throws {CommandError} The address is an invalid file URL.
  */
-export function directoryOf(address: string | undefined): string | undefined {
+export function localDirectoryOf(address: string | undefined): string | undefined {
   if (address === undefined || address.startsWith("s3://")) return undefined;
   try {
     return address.startsWith("file:") ? fileURLToPath(address) : address;
@@ -113,7 +113,7 @@ function checkStores(witness: string | undefined, backupTarget: string | undefin
   const backupTargetProblem = backupTarget === undefined ? undefined : targetProblem(backupTarget);
   if (backupTargetProblem !== undefined) throw usageError(`--backup-target is invalid: ${backupTargetProblem}.`);
   // A bad address must be refused before any file is written.
-  for (const address of [witness, backupTarget]) directoryOf(address);
+  for (const address of [witness, backupTarget]) localDirectoryOf(address);
 }
 
 function targetProblem(target: string): string | undefined {

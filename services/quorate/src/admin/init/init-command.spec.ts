@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CertificateDirectory } from "../certs/certificate-folder";
 import { writeCluster, type InitFlags } from "./init-command";
-import { s3CredentialsIn } from "./s3-credentials";
+import { readS3Credentials } from "./s3-credentials";
 
 const THREE = ["m1=10.0.0.1", "m2=10.0.0.2,m2.example", "m3=[fd00::3]"];
 
@@ -205,7 +205,7 @@ describe("quorate init", () => {
   it("hands out credentials for S3, and replaces none", async () => {
     const s3Credentials = join(root, "credentials");
     const copy = join(out, "admin/s3-credentials");
-    const initWithFile = async () => init({}, await s3CredentialsIn(s3Credentials, copy));
+    const initWithFile = async () => init({}, await readS3Credentials(s3Credentials, copy));
     init({ member: THREE, backupTarget: "s3://bucket/prod" });
     await expect(initWithFile()).rejects.toThrow("Can't read");
     expect(warnings).toEqual([expect.stringContaining("no credentials for S3")]);

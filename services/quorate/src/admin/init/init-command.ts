@@ -8,8 +8,8 @@ import { repeatedList } from "../../terminal/repeated-list";
 import { plannedLogins } from "../broker/broker-config-command";
 import { plannedOwners } from "../certs/certs-command";
 import { ClusterDirectory } from "./cluster-directory";
-import { CLUSTER_DEFAULT, directoryOf, extendPlan } from "./cluster-plan";
-import { s3CredentialsIn } from "./s3-credentials";
+import { CLUSTER_DEFAULT, localDirectoryOf, extendPlan } from "./cluster-plan";
+import { readS3Credentials } from "./s3-credentials";
 
 export interface InitFlags {
   readonly member: readonly string[];
@@ -64,7 +64,7 @@ export function initCommand(): Command {
     .action(async (flags: InitFlags) => {
       const earlierCredentials = new AdminFiles(join(flags.out, "admin")).s3Credentials;
       const s3Credentials =
-        flags.s3Credentials === undefined ? undefined : await s3CredentialsIn(flags.s3Credentials, earlierCredentials);
+        flags.s3Credentials === undefined ? undefined : await readS3Credentials(flags.s3Credentials, earlierCredentials);
       const warn = (line: string): void => void process.stderr.write(`Warning: ${line}\n`);
       process.stdout.write(writeCluster(flags, warn, s3Credentials));
     });
@@ -146,7 +146,7 @@ function planWarnings(
       `${count} members tolerate no more failures than ${count - 1}. Add a --member, or give --witness.`,
     backupTarget === LOCAL_BACKUPS &&
       `backups stay in ${LOCAL_BACKUPS} on the members' machines, and are lost with them. For disaster recovery, give --backup-target.`,
-    ...[witness, backupTarget].map((address) => hiddenDirectoryWarning(directoryOf(address))),
+    ...[witness, backupTarget].map((address) => hiddenDirectoryWarning(localDirectoryOf(address))),
     usesS3 &&
       !hasS3Credentials &&
       "the machines have no credentials for S3. Give --s3-credentials, or set them up on each machine.",

@@ -2,7 +2,7 @@ import { isIPv6 } from "node:net";
 import type { ClusterPlan, PlannedMember } from "../../installation/admin-files";
 import {
   DATA_DIRECTORY,
-  dropInOf,
+  dropInPath,
   LOCAL_BACKUPS,
   MEMBER_UNITS,
   PORTS,
@@ -12,7 +12,7 @@ import {
 } from "../../installation/layout";
 import { shellQuote } from "../../terminal/command-name";
 import { MEMBER_FILES } from "../certs/certs-command";
-import { directoryOf } from "./cluster-plan";
+import { localDirectoryOf } from "./cluster-plan";
 
 type Settings = Readonly<Record<string, string | undefined>>;
 
@@ -43,7 +43,7 @@ export function machineFiles(
 
 function writableDirectories(...addresses: (string | undefined)[]): string[] {
   // The directory for local backups is left out, because the agent's unit creates it itself.
-  return addresses.flatMap((address) => directoryOf(address) ?? []).filter((path) => path !== LOCAL_BACKUPS);
+  return addresses.flatMap((address) => localDirectoryOf(address) ?? []).filter((path) => path !== LOCAL_BACKUPS);
 }
 
 function peerUrlOf({ hosts }: PlannedMember): string {
@@ -133,7 +133,7 @@ if grep -qs '^ETCD_NAME=' ${configDir}/member.env && ! grep -qxF 'ETCD_NAME="${n
   echo "This machine has the files of another member in ${configDir}. If that was a mistake, delete them first." >&2
   exit 1
 fi
-drop_in=${dropInOf("$unit")}
+drop_in=${dropInPath("$unit")}
 # Each cluster has a key of its own, and the installed one may be its last copy. After a rotation, the new file has it in a later line.
 keys_in() { sed 's/#.*//' "$1" 2>/dev/null | grep -aoiE '[0-9a-f]{64}'; }
 has_key_of() { cmp -s ${SECRETS.backupKey} "$1" || keys_in ${SECRETS.backupKey} | grep -qixF "$(keys_in "$1" | head -n 1)"; }
@@ -156,7 +156,7 @@ done
 # An empty member lists the backups, so it must reach them as the agent does. With the prefix, these settings don't count for the witness.
 grep -shE '^(AWS_[A-Z0-9_]+|NODE_EXTRA_CA_CERTS|(HTTPS?|NO)_PROXY|(https?|no)_proxy)=' /etc/quorate/backup-agent-${name}.env | sed 's/^/BACKUP_/' >>${configDir}/member.env
 install -D -m 644 member.conf "$drop_in"
-install -D -m 644 backup-agent.conf ${dropInOf(`backup-agent@${name}`)}
+install -D -m 644 backup-agent.conf ${dropInPath(`backup-agent@${name}`)}
 systemctl daemon-reload
 
 # The units can't create these, because the rest of the file system is read-only for them.

@@ -13,7 +13,7 @@ const FILE_BYTES_MAX = 2 ** 20;
  * @param earlierFile The file of an earlier run, whose text is kept if it has the same settings.
  * @throws {CommandError} The file can't be read, or lacks that profile.
  */
-export async function s3CredentialsIn(file: string, earlierFile: string): Promise<string> {
+export async function readS3Credentials(file: string, earlierFile: string): Promise<string> {
   // Check that the file is readable first, because the AWS loader treats an unreadable file as empty.
   await readSmallFileAsync(file, FILE_BYTES_MAX).catch((cause: unknown) => {
     throw new CommandError(`Can't read --s3-credentials: ${messageOf(cause)}.`, 1, { cause });

@@ -61,15 +61,15 @@ async function follow(
   initialEvents: readonly ClusterEvent[],
   formatEvent: (event: ClusterEvent) => string,
 ): Promise<never> {
-  const printed = new Map<string, { readonly count: number | undefined; readonly at: number }>();
+  const printed = new Map<string, { readonly count: number | undefined; readonly printedAt: number }>();
   let isResponding = true;
   for (let events = initialEvents; ;) {
     const now = performance.now();
     const newEvents = events.filter(({ id, count }) => {
       const last = printed.get(id);
-      return last === undefined || (last.count !== count && now - last.at >= REPRINT_INTERVAL_MS);
+      return last === undefined || (last.count !== count && now - last.printedAt >= REPRINT_INTERVAL_MS);
     });
-    for (const { id, count } of newEvents) printed.set(id, { count, at: now });
+    for (const { id, count } of newEvents) printed.set(id, { count, printedAt: now });
     if (newEvents.length > 0) process.stdout.write(textLines(newEvents.map(formatEvent)));
     await pause(POLL_INTERVAL_MS);
     try {

@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import {
   growthText,
   historyText,
-  keyOfText,
+  parseKeyText,
   keyText,
   numberText,
   quotaTable,
@@ -60,7 +60,7 @@ export function usageCommand(): Command {
         const rows = await withProgress(
           (seconds) => tellTerminal(`The member is still counting its keys (${seconds} s).`),
           usageTree(keyText(prefix ?? utf8("")), options, (name) =>
-            client.inspection.usage(keyOfText(name), callOptions).catch(explainLack),
+            client.inspection.usage(parseKeyText(name), callOptions).catch(explainLack),
           ),
         );
         const { name } = rows[0]!;

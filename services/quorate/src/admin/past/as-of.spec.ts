@@ -1,4 +1,4 @@
-import { momentOf } from "./as-of";
+import { parseMoment } from "./as-of";
 
 const NOW = Date.UTC(2026, 0, 31, 13);
 
@@ -11,7 +11,7 @@ describe("--as-of", () => {
     ["1.5 d", 129_600],
     ["-90s", 90],
   ])("takes the age %j", (text, seconds) =>
-    expect(momentOf(text, NOW)).toEqual({ time: NOW - seconds * 1000, age: seconds }),
+    expect(parseMoment(text, NOW)).toEqual({ time: NOW - seconds * 1000, age: seconds }),
   );
 
   it.each([
@@ -22,11 +22,11 @@ describe("--as-of", () => {
     "2026-01-31T13:00:00+01:00",
     "2026-01-31 13:00:00.000 +0100 CET",
     "2026-01-31 07:00:00-05",
-  ])("takes the time %j", (text) => expect(momentOf(text, NOW)).toEqual({ time: NOW - 3_600_000 }));
+  ])("takes the time %j", (text) => expect(parseMoment(text, NOW)).toEqual({ time: NOW - 3_600_000 }));
 
   it.each(["10 months", "10m later", "ago", "", "2026-02-31 12:00Z", "2026-01-31 12:00", "99999999w"])(
     "refuses %j",
     (text) =>
-      expect(() => momentOf(text, NOW)).toThrow("--as-of needs a revision, an age such as 10m, or a time"),
+      expect(() => parseMoment(text, NOW)).toThrow("--as-of needs a revision, an age such as 10m, or a time"),
   );
 });

@@ -1,6 +1,6 @@
 import { CommandError } from "../../terminal/command-error";
 import { countOf } from "../../terminal/whole-number";
-import { STARTED_AT, timeOf, type GivenTime } from "../restore/time-flag";
+import { STARTED_AT, parseTimeFlag, type GivenTime } from "../restore/time-flag";
 
 /** A point in the past, given as a revision or as a time. */
 export type Moment = { readonly revision: number } | GivenTime;
@@ -10,9 +10,9 @@ export type Moment = { readonly revision: number } | GivenTime;
  *
  * @throws {CommandError} The value is invalid, or in the future.
  */
-export function momentOf(text: string, now = STARTED_AT, flag = "--as-of"): Moment {
+export function parseMoment(text: string, now = STARTED_AT, flag = "--as-of"): Moment {
   if (/^\d+$/.test(text.trim())) return { revision: countOf(flag, text.trim()) };
-  const moment = timeOf(flag, text, now, "a revision, ");
+  const moment = parseTimeFlag(flag, text, now, "a revision, ");
   // A wrong time zone would otherwise look like a plan with nothing to do.
   if (moment.time > now + 60_000)
     throw new CommandError(`${flag} ${text} is in the future: it is ${new Date(now).toISOString()} now.`);

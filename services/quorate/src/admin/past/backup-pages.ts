@@ -7,12 +7,12 @@ import { scratchRange, type KeyLookup } from "@quorate/restore";
 import { withRetries } from "../../connection/retries";
 import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
-import { selectionOf, type BackupChoice } from "../restore/restore-flags";
+import { parseRestoreTarget, type BackupChoice } from "../restore/restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
 import { expectBulkData } from "../bulk-data";
 import { RowProgress } from "../restore/row-progress";
 import { currentHeader, unless, type KeySelection } from "./cluster-reads";
-import { isInPast, ownPastIn, type OwnPast } from "./own-past";
+import { isInPast, findOwnPastHistories, type OwnPast } from "./own-past";
 
 export interface KeyPage {
   readonly revision: number;
@@ -90,7 +90,7 @@ export async function openOwnBackup(
   const overview = withRetries((options) => client.inspection.overview(options));
   const lineage = (await unless("UNIMPLEMENTED", overview))?.lineage; // etcd has none
   const findOwnPast = (all: OpenRestorePoint["histories"]): OwnPast[] => {
-    const ownPast = ownPastIn(all, clusterId, lineage);
+    const ownPast = findOwnPastHistories(all, clusterId, lineage);
     onHistories?.(ownPast);
     return ownPast;
   };
@@ -127,13 +127,13 @@ async function openOwnRestorePoint(
   const opened = await open(choice).catch((error: unknown) => {
     const refusal = error instanceof CommandError ? error.cause : error;
     // The cluster's own history may begin after the requested point, so the other histories are tried. That isn't done for the newest state: if that is in doubt, no other history can replace it.
-    if (!(refusal instanceof NoSuchBackupError) || !hasUnknownSource || selectionOf(choice) === "newest")
+    if (!(refusal instanceof NoSuchBackupError) || !hasUnknownSource || parseRestoreTarget(choice) === "newest")
       throw error;
     return openRestorePoint(choice).catch(() => Promise.reject(error));
   });
   // For a cluster without backups of its own, the newest state is the one that it was restored from.
   const { revision = Infinity } = findOwnPast(opened.histories)[0] ?? {};
-  if (selectionOf(choice) !== "newest" || choice.history !== undefined || opened.point.revision <= revision)
+  if (parseRestoreTarget(choice) !== "newest" || choice.history !== undefined || opened.point.revision <= revision)
     return opened;
   await opened[Symbol.asyncDispose]();
   return await open({ ...choice, toRevision: `${revision}` });

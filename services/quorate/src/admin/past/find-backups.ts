@@ -3,7 +3,7 @@ import { adminDirectory } from "../../connection/installation";
 import { textLine } from "../../output/output-format";
 import { CommandError } from "../../terminal/command-error";
 import { findTarget } from "../backup/find-target";
-import { rememberedIn } from "../restore/remembered-backups";
+import { findRememberedBackups } from "../restore/remembered-backups";
 import type { BackupChoice } from "../restore/restore-flags";
 
 /**
@@ -11,7 +11,7 @@ import type { BackupChoice } from "../restore/restore-flags";
  *
  * @param reason Why the cluster's history isn't enough. It starts the error message if no backups are found.
  */
-export async function backupsOf(
+export async function findBackupsToRead(
   flags: OutputFlags & Partial<BackupChoice>,
   cluster: string | undefined,
   reason: string,
@@ -31,7 +31,7 @@ export async function backupsOf(
   return {
     from,
     ...(flags.asOf && { asOf: flags.asOf }),
-    remembered: await rememberedIn({ target: from, s3Files: defaults?.s3Files }, flags.dataDir, agentBackups),
+    remembered: await findRememberedBackups({ target: from, s3Files: defaults?.s3Files }, flags.dataDir, agentBackups),
     s3Files: defaults?.s3Files,
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),

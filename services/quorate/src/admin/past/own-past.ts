@@ -15,7 +15,7 @@ export interface OwnPast {
  *
  * @param lineage `undefined` for etcd, which reports only the cluster id.
  */
-export function ownPastIn(
+export function findOwnPastHistories(
   histories: readonly History<Manifest>[],
   clusterId: bigint,
   lineage: LineageFacts | undefined,

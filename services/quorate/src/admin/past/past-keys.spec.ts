@@ -1,5 +1,5 @@
 import { exactly, QuorateError, type QuorateClient } from "@quorate/client";
-import { momentOf, type Moment } from "./as-of";
+import { parseMoment, type Moment } from "./as-of";
 import { pastKeys } from "./past-keys";
 
 const MINUTE = 60_000;
@@ -60,7 +60,7 @@ describe("the keys of the past", () => {
 
   it("are refused for the future, and for a time without its zone", async () => {
     await expect(sourceOf({ revision: 101 })).rejects.toThrow("the cluster is at 100");
-    expect(() => momentOf("2026-01-31T14:00:00Z", Date.UTC(2026, 0, 31, 13))).toThrow("is in the future");
-    expect(() => momentOf("2026-01-31 12:00")).toThrow("or a time with its zone");
+    expect(() => parseMoment("2026-01-31T14:00:00Z", Date.UTC(2026, 0, 31, 13))).toThrow("is in the future");
+    expect(() => parseMoment("2026-01-31 12:00")).toThrow("or a time with its zone");
   });
 });

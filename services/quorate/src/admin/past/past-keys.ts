@@ -57,14 +57,14 @@ const TIMESTAMP_RETRY = { attempts: 6, pauseMs: 500 };
  */
 export async function pastKeys(request: PastRequest, client: Client): Promise<PastKeys> {
   const { moment, selection, hasBackups, needsBackups, findBackups } = request;
-  if ("time" in moment && !hasBackups && (await timesOf([1], client)) === undefined)
+  if ("time" in moment && !hasBackups && (await fetchRevisionTimes([1], client)) === undefined)
     throw new CommandError(
       "etcd doesn't record when a revision was written. Give --as-of a revision, or give --from a snapshot of that time.",
     );
-  const historyPoint = needsBackups ? undefined : await inHistory(moment, selection, client);
+  const historyPoint = needsBackups ? undefined : await findRevisionInHistory(moment, selection, client);
   const isTimeInexact = historyPoint?.knownUntil !== undefined;
   const latest =
-    "time" in moment && !needsBackups ? await latestAt(moment.time, selection, client) : undefined;
+    "time" in moment && !needsBackups ? await latestRevisionAt(moment.time, selection, client) : undefined;
   const withLatestRevision = async function* (pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
     for await (const page of pages) {
       const bound = "time" in moment ? Math.min(page.latestRevision ?? Infinity, latest ?? Infinity) : 0;
@@ -117,7 +117,7 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
  *
  * `knownUntil` is set if later revisions may also be from before that time.
  */
-export async function inHistory(
+export async function findRevisionInHistory(
   moment: Moment,
   selection: KeySelection,
   client: Client,
@@ -134,7 +134,7 @@ export async function inHistory(
 }
 
 /** Returns the last revision that may have been written by a time; `undefined` if the cluster knows no times. */
-export async function latestAt(
+export async function latestRevisionAt(
   time: number,
   selection: KeySelection,
   client: Client,
@@ -181,11 +181,11 @@ async function bisect(
 }
 
 async function fetchRevisionTime(revision: number, client: Client): Promise<RevisionTime | undefined> {
-  return (await timesOf([revision], client))?.get(revision);
+  return (await fetchRevisionTimes([revision], client))?.get(revision);
 }
 
 /** Returns the times at which revisions were written, or `undefined` for etcd, which records none. Any other failure is thrown, because ignoring it would lead a search to a wrong revision. */
-export async function timesOf(
+export async function fetchRevisionTimes(
   revisions: readonly number[],
   client: Pick<Client, "inspection">,
 ): Promise<ReadonlyMap<number, RevisionTime> | undefined> {

@@ -7,7 +7,7 @@
  */
 import { binaryString, equalBytes, hexId } from "@quorate/base";
 import { everyKey, type KeyRange, type KeyValue, type QuorateClient } from "@quorate/client";
-import { decodeValue, objectOf, REGISTRY_PREFIX, textAt } from "@quorate/kubernetes";
+import { decodeValue, decodeObject, REGISTRY_PREFIX, textAt } from "@quorate/kubernetes";
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
 import { isSameVersion, liveSample } from "./backup-pages";
@@ -82,7 +82,7 @@ export async function requireOwnSnapshot(
   const saved = [...snapshot.keysAt(snapshot.revision, { range: everyKey(), has })];
   const kubeSystemUid = (keyValues: readonly KeyValue[]): string | undefined => {
     const system = keyValues.find(({ keyText }) => keyText === systemKey);
-    return system && textAt(objectOf(system.value), "metadata", "uid");
+    return system && textAt(decodeObject(system.value), "metadata", "uid");
   };
   const members = await withRetries((options) => client.members(options));
   const rejectionReason = objectionTo({

@@ -1,5 +1,5 @@
 import { existsSync, statSync } from "node:fs";
-import { compareBytes, copyOf, equalBytes, FILE_HEAD_BYTES, fileKindOf, messageOf } from "@quorate/base";
+import { compareBytes, copyBytes, equalBytes, FILE_HEAD_BYTES, detectFileKind, messageOf } from "@quorate/base";
 import { KeyValue } from "@quorate/client";
 import {
   DatabaseReader,
@@ -8,7 +8,7 @@ import {
   hasSnapshotDigest,
   InputFile,
   isDatabase,
-  revisionsOf,
+  readEtcdRevisions,
 } from "@quorate/etcd-data";
 import { signedId } from "@quorate/protocol";
 import { openPromise } from "yauzl";
@@ -40,7 +40,7 @@ export class Snapshot implements Disposable {
     reader: DatabaseReader,
     private readonly files: DisposableStack,
   ) {
-    const { revision, compactRevision } = revisionsOf(reader);
+    const { revision, compactRevision } = readEtcdRevisions(reader);
     this.revision = Math.max(revision, 1);
     this.oldestRevision = Math.max(compactRevision, 1);
     this.history = new EtcdHistory(reader);
@@ -56,7 +56,7 @@ export class Snapshot implements Disposable {
     using files = new DisposableStack();
     try {
       const input = files.use(new InputFile(path));
-      const isZipped = fileKindOf(input.readAt(0, FILE_HEAD_BYTES)) === "a zip archive";
+      const isZipped = detectFileKind(input.readAt(0, FILE_HEAD_BYTES)) === "a zip archive";
       const { size, readAt } = isZipped ? await unzip(path, files.use(new ScratchFile())) : input;
       if (!hasSnapshotDigest(size) || !isDatabase(readAt))
         throw new Error("it is not a whole file of `etcdctl snapshot save`, or a zip archive with one");
@@ -81,8 +81,8 @@ export class Snapshot implements Disposable {
     for (const stored of this.history.keysAt(revision, (key) => isSelected(key, selection)))
       yield new KeyValue({
         // Copy the bytes, because a view would keep the whole database page in memory.
-        key: copyOf(stored.key),
-        value: copyOf(stored.value),
+        key: copyBytes(stored.key),
+        value: copyBytes(stored.value),
         createRevision: Number(signedId(stored.createRevision)),
         modRevision: Number(signedId(stored.modRevision)),
         version: Number(signedId(stored.version)),

@@ -3,7 +3,7 @@ import { QuorateError, type Queue } from "@quorate/client";
 import { parseDurationMs } from "@quorate/options";
 import type { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { timeoutOf } from "../../connection/cluster-resolver";
+import { parseRequestTimeoutMs } from "../../connection/cluster-resolver";
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, renderCounts, textLine } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
@@ -98,7 +98,7 @@ function changeJobs(
   { field, sentence: formatSummary, states, one: changeJob, allDead }: JobsChange,
 ): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
-  const timeoutMs = timeoutOf(flags);
+  const timeoutMs = parseRequestTimeoutMs(flags);
   return withClient(flags, async (client) => {
     const queue = queueNamed(name, client);
     const counts = await queue.counts();

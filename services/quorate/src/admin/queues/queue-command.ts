@@ -3,7 +3,7 @@ import { prefix, type QuorateClient } from "@quorate/client";
 import { PAUSE_LIMIT_TEXT } from "@quorate/queue";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { timeoutOf } from "../../connection/cluster-resolver";
+import { parseRequestTimeoutMs } from "../../connection/cluster-resolver";
 import { withClient } from "../../connection/connection";
 import { wantsJson, jsonLine, table, textLine, textLines } from "../../output/output-format";
 import { argToBytes } from "../../terminal/word-bytes";
@@ -40,7 +40,7 @@ function pauseCommand(verb: "pause" | "resume"): Command {
     .argument("<queue>")
     .action((name: string, flags: OutputFlags) => {
       const isJson = wantsJson(flags);
-      const timeoutMs = timeoutOf(flags);
+      const timeoutMs = parseRequestTimeoutMs(flags);
       return withClient(flags, async (client) => {
         const queue = queueNamed(name, client);
         warnIfMissing(name, await queue.counts());

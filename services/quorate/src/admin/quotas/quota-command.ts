@@ -7,7 +7,7 @@ import { renderCounts } from "../../output/output-format";
 import { usageError } from "../../terminal/command-error";
 import { argToBytes } from "../../terminal/word-bytes";
 import { explainLack } from "../inspect/inspection-flags";
-import { LIMIT_FLAGS, limitsOf, ownerAndLogin, type LimitFlags } from "./quota-flags";
+import { LIMIT_FLAGS, parseLimits, ownerAndLogin, type LimitFlags } from "./quota-flags";
 import { renderQuotas } from "./quota-output";
 
 type Action = (owner: QuotaOwner | undefined, flags: OutputFlags & LimitFlags) => Promise<void>;
@@ -16,7 +16,7 @@ type Action = (owner: QuotaOwner | undefined, flags: OutputFlags & LimitFlags) =
 export function quotaCommand(): Command {
   const set = ownerCommand("set", (optionalOwner, flags) => {
     const owner = requireOwner(optionalOwner);
-    const limits = limitsOf(owner, flags);
+    const limits = parseLimits(owner, flags);
     return printCall(
       flags,
       async ({ quotas }) => [await quotas.set(owner, limits).catch(explainLack)],
@@ -24,7 +24,7 @@ export function quotaCommand(): Command {
     );
   }).description("set the quota of a prefix or a user, in place of all limits that it had");
   for (const name of QUOTA_LIMIT_NAMES) {
-    const { of: appliesTo, value, help } = LIMIT_FLAGS[name];
+    const { appliesTo, value, help } = LIMIT_FLAGS[name];
     set.option(`--${name} <${value}>`, `for a ${appliesTo.join(" or ")}: ${help}`);
   }
   set.addHelpText(

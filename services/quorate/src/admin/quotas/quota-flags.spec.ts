@@ -1,19 +1,19 @@
 import { utf8 } from "@quorate/base";
-import { limitsOf, ownerAndLogin } from "./quota-flags";
+import { parseLimits, ownerAndLogin } from "./quota-flags";
 
 const [PREFIX, USER] = [{ prefix: utf8("a/") }, { user: "ann" }];
 
 describe("the flags of quorate quota", () => {
   it("read sizes, counts and rates", () => {
     expect(
-      limitsOf(PREFIX, { bytes: "10MiB", keys: "1000", historyBytes: "1.5GB", writeRate: "1Ki/s" }),
+      parseLimits(PREFIX, { bytes: "10MiB", keys: "1000", historyBytes: "1.5GB", writeRate: "1Ki/s" }),
     ).toEqual({
       bytes: 10_485_760,
       keys: 1000,
       historyBytes: 1_500_000_000,
       writeRate: 1024,
     });
-    expect(limitsOf(USER, { requestRate: "50/s", watchers: "3" })).toEqual({ requestRate: 50, watchers: 3 });
+    expect(parseLimits(USER, { requestRate: "50/s", watchers: "3" })).toEqual({ requestRate: 50, watchers: 3 });
   });
 
   it.each([
@@ -30,7 +30,7 @@ describe("the flags of quorate quota", () => {
     [PREFIX, { leases: "1" }, "--leases is no limit of a prefix."],
     [USER, { bytes: "1" }, "--bytes is no limit of a user. A user has --write-rate, --request-rate"],
   ])("refuse bad limits (%#)", (owner, flags, text) => {
-    expect(() => limitsOf(owner, flags)).toThrow(text);
+    expect(() => parseLimits(owner, flags)).toThrow(text);
   });
 
   it("tell the owner of a quota from the user who logs in", () => {

@@ -1,35 +1,35 @@
 import type { QuotaLimits, QuotaOwner } from "@quorate/client";
 import { QUOTA_LIMIT_NAMES, QUOTA_LIMITS, type QuotaLimitName } from "@quorate/inspection";
-import { bytesOfSize } from "@quorate/options";
+import { parseByteSize } from "@quorate/options";
 import { usageError } from "../../terminal/command-error";
 
 export type LimitFlags = { readonly [field in keyof QuotaLimits]?: string };
 
 interface LimitFlag {
-  readonly of: readonly ("prefix" | "user")[];
+  readonly appliesTo: readonly ("prefix" | "user")[];
   readonly value: "size" | "count";
   readonly example: string;
   readonly help: string;
 }
 
 export const LIMIT_FLAGS: Readonly<Record<QuotaLimitName, LimitFlag>> = {
-  bytes: { of: ["prefix"], value: "size", example: "10MiB", help: "size of keys and current values" },
-  keys: { of: ["prefix"], value: "count", example: "1000", help: "number of keys" },
+  bytes: { appliesTo: ["prefix"], value: "size", example: "10MiB", help: "size of keys and current values" },
+  keys: { appliesTo: ["prefix"], value: "count", example: "1000", help: "number of keys" },
   "history-bytes": {
-    of: ["prefix"],
+    appliesTo: ["prefix"],
     value: "size",
     example: "100MiB",
     help: "size of old versions (default: four times --bytes)",
   },
   "write-rate": {
-    of: ["prefix", "user"],
+    appliesTo: ["prefix", "user"],
     value: "size",
     example: "1MiB/s",
     help: "bytes written per second",
   },
-  "request-rate": { of: ["user"], value: "count", example: "500/s", help: "requests per second" },
-  leases: { of: ["user"], value: "count", example: "100", help: "number of leases" },
-  watchers: { of: ["user"], value: "count", example: "100", help: "number of open watchers" },
+  "request-rate": { appliesTo: ["user"], value: "count", example: "500/s", help: "requests per second" },
+  leases: { appliesTo: ["user"], value: "count", example: "100", help: "number of leases" },
+  watchers: { appliesTo: ["user"], value: "count", example: "100", help: "number of open watchers" },
 };
 
 const LIMIT_MAX = 2 ** 50;
@@ -64,9 +64,9 @@ export function ownerAndLogin(
  *
  * @throws {CommandError} No limit is given, or one is invalid or doesn't apply to this kind of owner.
  */
-export function limitsOf(owner: QuotaOwner, flags: LimitFlags): QuotaLimits {
+export function parseLimits(owner: QuotaOwner, flags: LimitFlags): QuotaLimits {
   const kind = "user" in owner ? "user" : "prefix";
-  const applicable = QUOTA_LIMIT_NAMES.filter((name) => LIMIT_FLAGS[name].of.includes(kind));
+  const applicable = QUOTA_LIMIT_NAMES.filter((name) => LIMIT_FLAGS[name].appliesTo.includes(kind));
   const hint = `A ${kind} has ${applicable.map((name) => `--${name}`).join(", ")}.`;
   const givenNames = QUOTA_LIMIT_NAMES.filter((name) => flags[QUOTA_LIMITS[name]] !== undefined);
   if (givenNames.length === 0) throw usageError(`A quota needs a limit. ${hint}`);
@@ -83,7 +83,7 @@ function parseLimit(name: QuotaLimitName, text: string): number {
   // "1.5" is most likely a size whose unit was forgotten.
   const wholeAmount = /^\d+$/.test(amount) ? Number(amount) : NaN;
   const hasSizeUnit = value === "size" && !/\d$/.test(amount);
-  const limit = hasSizeUnit ? bytesOfSize(amount) : wholeAmount;
+  const limit = hasSizeUnit ? parseByteSize(amount) : wholeAmount;
   if (Number.isNaN(limit))
     throw usageError(
       value === "size"

@@ -8,14 +8,14 @@ import {
   type Field,
   type OutputFormat,
 } from "../../output/output-format";
-import { ownerOf } from "../inspect/quota-gauges";
+import { quotaOwnerOf } from "../inspect/quota-gauges";
 
 export function renderQuotas(quotas: readonly Quota[], format: OutputFormat): Uint8Array {
   switch (format) {
     case "json":
       return jsonLine({
         quotas: quotas.map((quota) => ({
-          [ownerOf(quota).kind]: ownerOf(quota).name,
+          [quotaOwnerOf(quota).kind]: quotaOwnerOf(quota).name,
           limits: { ...quota.limits },
           use: { ...quota.use },
           isCounting: quota.isCounting,
@@ -49,7 +49,7 @@ function quotaLine(quota: Quota): string {
 }
 
 function titleOf(quota: Quota): string {
-  const { kind, name } = ownerOf(quota);
+  const { kind, name } = quotaOwnerOf(quota);
   return `${kind} ${name}${quota.isCounting ? " (still counting)" : ""}`;
 }
 

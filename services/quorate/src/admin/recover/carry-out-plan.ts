@@ -6,7 +6,7 @@ import {
   createInPlaceIntent,
   createKeepIntent,
   replacedCopies,
-  urlsOf,
+  recoveredMemberUrls,
   votersToRegain,
   type RecoveryIntent,
   type KeepPlan,
@@ -26,13 +26,13 @@ import { RowProgress } from "../restore/row-progress";
 import { finishRecovery, unchanged, type Expected } from "./finish-recovery";
 import { recordFormerVoters } from "./former-voters";
 import { NEXT_STEPS, say } from "./plan-lines";
-import { holderOf } from "./survey";
+import { logLockHolder } from "./survey";
 import { deleteWitnessObjects } from "./witness-lines";
 
 /** Carries out `quorate recover --keep`: makes this side of a split brain the surviving cluster. */
 export async function keepSide(plan: KeepPlan): Promise<void> {
   const dataDir = dataDirectoryHandle(plan.directory.path);
-  const wasRunning = holderOf(dataDir.directory) !== undefined;
+  const wasRunning = logLockHolder(dataDir.directory) !== undefined;
   await finishRecovery(dataDir, storeInPlaceIntent(dataDir, createKeepIntent(plan, Date.now())), wasRunning);
   say("Kept: the members of the other side join this one once they reach this member.");
 }
@@ -47,7 +47,7 @@ export async function makeNewCluster(
   backup: OpenRestorePoint | undefined,
 ): Promise<void> {
   const dataDir = dataDirectoryHandle(plan.directory.path);
-  const wasRunning = holderOf(dataDir.directory) !== undefined;
+  const wasRunning = logLockHolder(dataDir.directory) !== undefined;
   const clusterId = randomClusterId(true);
   mkdirSync(dataDir.directory, { recursive: true, mode: 0o700 });
   recordFormerVoters(dataDir, clusterId, votersToRegain(plan));
@@ -68,7 +68,7 @@ export async function makeNewCluster(
 
 function storeInPlaceIntent({ nodeDir }: DataDirectoryHandle, intent: RecoveryIntent): Expected {
   writeInPlaceIntent(nodeDir, intent);
-  return { clusterId: intent.lineage.clusterId, at: recoveryConfirmedAt(intent.lineage) };
+  return { clusterId: intent.lineage.clusterId, intentTime: recoveryConfirmedAt(intent.lineage) };
 }
 
 function buildRestoreIntent(
@@ -86,7 +86,7 @@ function buildRestoreIntent(
     memberId: hexId(member.id ?? randomBytes(8).readBigUInt64BE()),
     clusterId: hexId(clusterId),
     revision,
-    ...urlsOf(plan),
+    ...recoveredMemberUrls(plan),
     aside: freeFormerName(directory.path),
     isStaged: false,
     formerIds: [...new Set(formerIds)],
@@ -107,5 +107,5 @@ async function storeRestoreIntent(
     await stage(path, intent, { ...backup.state, progress: rows.progress }, source).catch(unchanged);
   } else if (chosen.quarantined === undefined) writeRestoreIntent(path, intent);
   else await stageFrom(chosen.quarantined.directory, path, intent, chosen.lineage).catch(unchanged);
-  return { clusterId: parseHexId(intent.clusterId), at: 0 };
+  return { clusterId: parseHexId(intent.clusterId), intentTime: 0 };
 }

@@ -5,22 +5,22 @@ import type { S3Files } from "@quorate/backup";
 import { hasErrorCode } from "@quorate/base";
 import type { RecoveryDirectory } from "@quorate/lifecycle";
 import { defaultDirectories, ownerOf } from "@quorate/member";
-import { anchorOf, dataDirectoryHandle } from "@quorate/member-folder";
+import { readAnchor, dataDirectoryHandle } from "@quorate/member-folder";
 import { readSources } from "@quorate/raft-node";
 import { readableMember } from "../../connection/installation";
 import { becomeServiceUser } from "../../connection/service-user";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { hasUnfinished } from "./finish-recovery";
-import { holderOf } from "./survey";
+import { logLockHolder } from "./survey";
 
 export function readDirectory(path: string): RecoveryDirectory {
   const dataDir = dataDirectoryHandle(path);
   return {
     path,
     record: dataDir.read(),
-    ids: anchorOf(dataDir.nodeDir),
+    ids: readAnchor(dataDir.nodeDir),
     isSeparateNode: dataDir.isSeparateNode,
-    isRunning: holderOf(path) !== undefined,
+    isRunning: logLockHolder(path) !== undefined,
     hasUnfinishedRecovery: hasUnfinished(dataDir),
     hasEtcdData: existsSync(join(path, "member", "snap")),
   };

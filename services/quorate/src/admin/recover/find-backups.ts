@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import {
   HistoryChoiceError,
   historyOfCluster,
-  linksOf,
+  chainLinksById,
   listedIdOf,
   NoSuchBackupError,
   PointUnavailableError,
@@ -14,11 +14,11 @@ import {
 import { hideQuotedCredentials, messageOf, parseHexId, pushAll } from "@quorate/base";
 import { BACKUP, withName, type SurveyResponse } from "@quorate/lifecycle";
 import type { ClusterIdentity } from "@quorate/lineage";
-import { anchorOf, dataDirectoryHandle } from "@quorate/member-folder";
+import { readAnchor, dataDirectoryHandle } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";
-import { addressOf } from "../../connection/s3-settings";
-import { membershipIn, termIn } from "../restore/former-members";
+import { resolveStoreAddress } from "../../connection/s3-settings";
+import { readBackupMembership, readBackupTerm } from "../restore/former-members";
 import { withPointFlags } from "../restore/refusal";
 import type { BackupChoice } from "../restore/restore-flags";
 import { NoReadableBackupError, openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
@@ -41,7 +41,7 @@ export async function findBackups(
   const { targets, gaps } = await knownTargets(directories);
   const { from } = flags;
   if (from !== undefined) {
-    const address = await addressOf(from);
+    const address = await resolveStoreAddress(from);
     const sameTarget = targets.find(({ target }) => target === address);
     const [mostAdvanced] = targets.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
     const keyFile = (sameTarget ?? mostAdvanced)?.encryptionKeyFile;
@@ -126,7 +126,7 @@ async function findBackupsInTarget(
   });
   const ownHistory = localCluster && historyOfCluster(newest.point.histories, localCluster);
   if ((backup ?? history) !== undefined || ownHistory === newest.point.history) return [newest, ...gaps];
-  const ownBackup = [...linksOf(ownHistory?.made ?? []).values()].at(-1)?.backup;
+  const ownBackup = [...chainLinksById(ownHistory?.made ?? []).values()].at(-1)?.backup;
   if (ownBackup === undefined) return [newest, ...gaps];
   const name = `older-${BACKUP}`;
   const older = await openBackup(name, { ...choice, backup: ownBackup.id }, stack).catch((error: unknown) => ({
@@ -139,7 +139,7 @@ async function findBackupsInTarget(
 function readClusterIdentity(directory: string): (ClusterIdentity & { readonly name: string | undefined }) | undefined {
   const dataDir = dataDirectoryHandle(directory);
   const { identity, lineage } = dataDir.read();
-  const clusterId = identity?.clusterId ?? anchorOf(dataDir.nodeDir)?.clusterId;
+  const clusterId = identity?.clusterId ?? readAnchor(dataDir.nodeDir)?.clusterId;
   return clusterId === undefined ? undefined : { clusterId, mark: lineage?.mark, name: identity?.cluster };
 }
 
@@ -167,8 +167,8 @@ async function openBackup(
   const term =
     index === manifest.appliedIndex
       ? manifest.appliedTerm
-      : await termIn(readEnd(point.repository, point.point));
-  const row = await membershipIn(readEnd(point.repository, point.point));
+      : await readBackupTerm(readEnd(point.repository, point.point));
+  const row = await readBackupMembership(readEnd(point.repository, point.point));
   const members = row?.members.map((member) =>
     withName({ ...member, id: parseHexId(member.id), role: roleIn(row, member.id) }),
   );
@@ -179,7 +179,7 @@ async function openBackup(
     revision,
     last: { term, index },
     committed: { index, revision },
-    madeAt,
+    backupCreatedAt: madeAt,
   };
   return { copy, members: members ?? [], point };
 }

@@ -2,10 +2,10 @@ import { messageOf, parseHexId, pause } from "@quorate/base";
 import { lineageOf, OBSTACLE_TEXTS } from "@quorate/lifecycle";
 import { recoveryConfirmedAt } from "@quorate/lineage";
 import { applyRestoreIntent, readRestoreIntent, removeRestoreIntent } from "@quorate/member";
-import { anchorOf, readInPlaceIntent, removeInPlaceIntent, type DataDirectoryHandle } from "@quorate/member-folder";
+import { readAnchor, readInPlaceIntent, removeInPlaceIntent, type DataDirectoryHandle } from "@quorate/member-folder";
 import { recoverInPlace } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
-import { holderOf } from "./survey";
+import { logLockHolder } from "./survey";
 
 const STOP_TIMEOUT_MS = 60_000;
 /** The time within which a restarting member has opened its log again. */
@@ -15,7 +15,7 @@ const POLL_MS = 200;
 /** What a recovery intent must result in: the cluster's id and, for an in-place recovery, the time at which the intent was made. */
 export interface Expected {
   readonly clusterId: bigint;
-  readonly at: number;
+  readonly intentTime: number;
 }
 
 export function hasUnfinished({ directory, nodeDir }: DataDirectoryHandle): boolean {
@@ -26,13 +26,13 @@ export function hasUnfinished({ directory, nodeDir }: DataDirectoryHandle): bool
 export async function finishRecovery(
   dataDir: DataDirectoryHandle,
   expected = readExpectedOutcome(dataDir),
-  wasRunning = holderOf(dataDir.directory) !== undefined,
+  wasRunning = logLockHolder(dataDir.directory) !== undefined,
 ): Promise<void> {
   const { directory, nodeDir } = dataDir;
   let obstacle = "Its log says why";
   let downMs = wasRunning ? 0 : Infinity;
   for (let waitedMs = 0; hasUnfinished(dataDir); await pause(POLL_MS)) {
-    downMs = holderOf(directory) === undefined ? downMs + POLL_MS : 0;
+    downMs = logLockHolder(directory) === undefined ? downMs + POLL_MS : 0;
     let outcome;
     if (readRestoreIntent(directory)) outcome = await applyRestoreIntent(directory).catch(unchanged);
     else if (downMs < RESTART_TIMEOUT_MS) outcome = "locked" as const;
@@ -47,22 +47,22 @@ export async function finishRecovery(
       `The member in ${directory} doesn't answer. Nothing was changed. Stop it, and run the command again.`,
     );
   }
-  const { clusterId, at: intentTime } = expected;
-  if (anchorOf(nodeDir)?.clusterId !== clusterId || recoveryConfirmedAt(lineageOf(dataDir.read(), clusterId)) < intentTime)
+  const { clusterId, intentTime } = expected;
+  if (readAnchor(nodeDir)?.clusterId !== clusterId || recoveryConfirmedAt(lineageOf(dataDir.read(), clusterId)) < intentTime)
     throw new CommandError(
       `The member in ${directory} could not be recovered, and its data are as they were. ${obstacle}.`,
     );
   // Wait until the recovered member runs again. The operator starts the former members next, and they join the new cluster only if it is running by then.
   const willRestart = wasRunning && downMs < RESTART_TIMEOUT_MS;
-  for (let ms = 0; willRestart && holderOf(directory) === undefined && ms < STOP_TIMEOUT_MS; ms += POLL_MS)
+  for (let ms = 0; willRestart && logLockHolder(directory) === undefined && ms < STOP_TIMEOUT_MS; ms += POLL_MS)
     await pause(POLL_MS);
 }
 
 function readExpectedOutcome({ directory, nodeDir }: DataDirectoryHandle): Expected {
   const lineage = readInPlaceIntent(nodeDir)?.lineage;
   return lineage === undefined
-    ? { clusterId: parseHexId(readRestoreIntent(directory)?.clusterId ?? "0"), at: 0 }
-    : { clusterId: lineage.clusterId, at: recoveryConfirmedAt(lineage) };
+    ? { clusterId: parseHexId(readRestoreIntent(directory)?.clusterId ?? "0"), intentTime: 0 }
+    : { clusterId: lineage.clusterId, intentTime: recoveryConfirmedAt(lineage) };
 }
 
 /** Rethrows an error of a recovery step, with the assurance that no data were deleted. */

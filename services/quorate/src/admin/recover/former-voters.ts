@@ -1,4 +1,4 @@
-import { anchorOf, type DataDirectoryHandle } from "@quorate/member-folder";
+import { readAnchor, type DataDirectoryHandle } from "@quorate/member-folder";
 import { readExpectedVoters, writeExpectedVoters } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
 
@@ -6,7 +6,7 @@ import { CommandError } from "../../terminal/command-error";
 export function recordFormerVoters(dataDir: DataDirectoryHandle, clusterId: bigint, voters: number): void {
   // An earlier recovery may not have got its voters back yet. If this recovery fails, that cluster must still report them as missing.
   const earlier = expectedVoterCount(dataDir);
-  const clusterIds = earlier === undefined ? [clusterId] : [clusterId, anchorOf(dataDir.nodeDir)!.clusterId];
+  const clusterIds = earlier === undefined ? [clusterId] : [clusterId, readAnchor(dataDir.nodeDir)!.clusterId];
   writeExpectedVoters(dataDir.directory, clusterIds, Math.max(voters, earlier ?? 0));
 }
 
@@ -23,10 +23,10 @@ export function expectVoters(dataDirs: readonly DataDirectoryHandle[], voters: n
     );
   const change = `${voters} ${voters === 1 ? "voter" : "voters"}, in place of ${expectedVoterCount(dataDir)}`;
   if (isDryRun) return `Without --dry-run, the cluster would count as whole with ${change}.`;
-  writeExpectedVoters(dataDir.directory, [anchorOf(dataDir.nodeDir)!.clusterId], voters);
+  writeExpectedVoters(dataDir.directory, [readAnchor(dataDir.nodeDir)!.clusterId], voters);
   return `The cluster now counts as whole with ${change}.`;
 }
 
 function expectedVoterCount({ directory, nodeDir }: DataDirectoryHandle): number | undefined {
-  return readExpectedVoters(directory, anchorOf(nodeDir)?.clusterId);
+  return readExpectedVoters(directory, readAnchor(nodeDir)?.clusterId);
 }

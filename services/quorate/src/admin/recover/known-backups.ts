@@ -6,7 +6,7 @@ import { readSources, type KnownBackups } from "@quorate/raft-node";
 import { readableMember, type BackupAccess } from "../../connection/installation";
 import { BrokerConnection } from "../backup/broker-connection";
 import { accessOfAgent } from "../backup/find-target";
-import { addressOf } from "../../connection/s3-settings";
+import { resolveStoreAddress } from "../../connection/s3-settings";
 
 /** A store that has backups of the cluster, or should have. */
 export type KnownTarget = BackupAccess & Partial<Pick<KnownBackups, "agent" | "cluster" | "revision">>;
@@ -27,7 +27,7 @@ export async function knownTargets(
   });
   const member = readableMember();
   const backups = member && directories.includes(member.dataDir) ? member.backups : undefined;
-  const installed = backups && { ...backups, target: await addressOf(backups.target, backups.s3Files) };
+  const installed = backups && { ...backups, target: await resolveStoreAddress(backups.target, backups.s3Files) };
   // The agent is queried too, because a member that has only just connected to it has recorded nothing yet.
   const agentsTarget = await agentTarget(directories, installed);
   // A directory that no agent has made yet has no backups.

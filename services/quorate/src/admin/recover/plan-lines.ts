@@ -29,7 +29,7 @@ function newClusterLines(plan: NewClusterPlan): string[] {
   return [
     clone?.isOriginalAlive === true &&
       "Warning: a voter has just written to the witness. So the cluster of these data lives.",
-    `The ${chosen.madeAt === undefined ? "copy of " : ""}${chosen.name} becomes the cluster, with ${member.name} in ${directory.path} as its only ${isInPlace && hasStandbys ? "voter" : "member"}.`,
+    `The ${chosen.backupCreatedAt === undefined ? "copy of " : ""}${chosen.name} becomes the cluster, with ${member.name} in ${directory.path} as its only ${isInPlace && hasStandbys ? "voter" : "member"}.`,
     `It goes on at revision ${plan.revision}. ${AFTERMATH}`,
     `The other members ${isInPlace ? "join it, and quarantine their data if it lacks any of their writes" : "quarantine their data and join it"}. ` +
       `Nothing is deleted${deletesWitness ? " but the object of the witness" : ""}.`,

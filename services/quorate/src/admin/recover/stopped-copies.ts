@@ -8,9 +8,9 @@ import {
   hasBegun,
   readRecord,
   replacedNodeDirectories,
-  quarantinedIn,
+  listQuarantined,
 } from "@quorate/member-folder";
-import { surveyFromCopy, openMemberCopy, writtenAtIn, type StoppedMemberSurvey } from "@quorate/raft-node";
+import { surveyFromCopy, openMemberCopy, readLastWriteTime, type StoppedMemberSurvey } from "@quorate/raft-node";
 
 /**
  * Reads the data of a stopped member, without changing them.
@@ -23,7 +23,7 @@ export async function readStopped(
   record: MemberRecord,
 ): Promise<StoppedMemberSurvey> {
   await using copy = await openMemberCopy(nodeDir, join(directory, "recovery.look"));
-  return surveyFromCopy(copy, record, { where: nodeDir, directory, writtenAt: writtenAtIn(nodeDir, copy) });
+  return surveyFromCopy(copy, record, { where: nodeDir, directory, writtenAt: readLastWriteTime(nodeDir, copy) });
 }
 
 /** Reads the quarantined data in a data directory. They are all that is left if the data that replace them are lost too early. */
@@ -34,7 +34,7 @@ export async function readQuarantined(dir: string): Promise<SurveyResponse[]> {
     ...replacedNodeDirectories(dir),
   ];
   const results: SurveyResponse[] = [];
-  for (const directory of [...nodeDirs.slice(1), ...nodeDirs.filter(existsSync).flatMap(quarantinedIn)]) {
+  for (const directory of [...nodeDirs.slice(1), ...nodeDirs.filter(existsSync).flatMap(listQuarantined)]) {
     const relativePath = relative(dir, directory).replace(/\/member$/, "");
     try {
       if (!hasBegun(directory)) continue;

@@ -16,7 +16,7 @@ import {
   type SurveyResponse,
 } from "@quorate/lifecycle";
 import { decodeRetiredCopy, RETIRED_COPY, lockHolder, memberLogin } from "@quorate/member";
-import { anchorOf, dataDirectoryHandle, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
+import { readAnchor, dataDirectoryHandle, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
 import { parseListenUrl, socketPathOf } from "@quorate/options";
 import { surveyFromStatus, requestSurvey } from "@quorate/raft-node";
 import { StorageFormatError, StorageFullError } from "@quorate/storage";
@@ -73,7 +73,7 @@ export async function survey(
 export function surveyLines({ copies, gaps }: Survey): string[] {
   const width = maxOf([0, ...[...copies, ...gaps].map(({ name }) => name.length)]);
   const line = (name: string, text: string): string => `  ${name.padEnd(width)}  ${text}`;
-  const positionText = ({ revision, last: { term, index }, madeAt, writtenAt, mayHaveMore }: FoundData): string =>
+  const positionText = ({ revision, last: { term, index }, backupCreatedAt: madeAt, writtenAt, mayHaveMore }: FoundData): string =>
     `revision ${revision}, log entry ${index}${mayHaveMore === true ? " or later, up to" : " of"} term ${term}` +
     (madeAt === undefined ? "" : `, made at ${timeText(madeAt)}`) +
     (writtenAt === undefined ? "" : `, ${ageText(writtenAt, Date.now())}`);
@@ -90,12 +90,12 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
   const { nodeDir } = dataDir;
   if (!hasBegun(nodeDir)) return [];
   const record = dataDir.read();
-  const memberId = (dataDir.isSeparateNode ? anchorOf(nodeDir) : record.identity)?.memberId;
+  const memberId = (dataDir.isSeparateNode ? readAnchor(nodeDir) : record.identity)?.memberId;
   if (memberId === undefined) return [];
   const name = record.identity?.name ?? hexId(memberId);
   // The secret in a member's directory lets the directory's owner query the members directly, without a user or a certificate.
   const login = memberLogin(directory, "admin", "inner");
-  const lockHolderPid = holderOf(directory);
+  const lockHolderPid = logLockHolder(directory);
   const [brokerStatus] = (login && (await requestNodeStatuses(login, [memberId]).catch(() => []))) ?? [];
   if (brokerStatus !== undefined || lockHolderPid !== undefined) {
     const memberSurvey = await requestSurvey(nodeDir, SURVEY_TIMEOUT_MS).catch(() => undefined);
@@ -179,7 +179,7 @@ async function requestNodeStatuses(login: ConnectionFlags, members: readonly big
   await using broker = await BrokerConnection.open(login);
   const requestStatus = (member: bigint): Promise<Uint8Array | undefined> =>
     requestOnce(broker.transport, broker.subjects.node(member, "status"), EMPTY_BYTES, REQUEST_TIMEOUT_MS);
-  const responses = await broker.denied.orResultOf(Promise.all(members.map(requestStatus)));
+  const responses = await broker.denied.guard(Promise.all(members.map(requestStatus)));
   return responses.flatMap((response) => (response === undefined ? [] : decodeNodeStatus(response)));
 }
 
@@ -207,7 +207,7 @@ async function queryRetiredCopy(
 }
 
 /** Returns the pid of the process that has the member's log open. A member opens its log after its broker has started. */
-export function holderOf(directory: string): number | undefined {
+export function logLockHolder(directory: string): number | undefined {
   return lockHolder(join(dataDirectoryHandle(directory).nodeDir, LOG_DIRECTORY, "LOCK"));
 }
 

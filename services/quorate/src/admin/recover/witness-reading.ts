@@ -25,7 +25,7 @@ async function readOnce({ witnessObjects = [], members }: Survey, dependencies: 
   const readings = await Promise.all(
     witnessObjects.map((object) =>
       stores
-        .at(object, (store, name, signal) =>
+        .useObject(object, (store, name, signal) =>
           Promise.all([store.read(name, signal), readNotes(store, name, voters, signal)]),
         )
         .catch((error: unknown) => [messageOf(error), []] as const),

@@ -1,4 +1,4 @@
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { hasVote, roleIn } from "@quorate/quorum";
 import { loadPosition } from "@quorate/restore";
 import { decodeSnapshotRows } from "@quorate/wire";
@@ -22,7 +22,7 @@ interface MembershipRow {
  * @throws {CommandError} The backup doesn't have their peer URLs.
  */
 export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<string> {
-  const row = await membershipIn(chunks);
+  const row = await readBackupMembership(chunks);
   const voters = row?.members.filter(({ id }) => hasVote({ role: roleIn(row, id) })) ?? [];
   const haveAllPeerUrls = voters.every(({ name, peerUrls }) => name !== "" && /^https?:/.test(peerUrls[0] ?? ""));
   if (voters.length > 0 && haveAllPeerUrls)
@@ -32,13 +32,13 @@ export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<
   );
 }
 
-export async function membershipIn(chunks: AsyncIterable<Uint8Array>): Promise<MembershipRow | undefined> {
+export async function readBackupMembership(chunks: AsyncIterable<Uint8Array>): Promise<MembershipRow | undefined> {
   const row = await metaRow(chunks, "membership");
-  return row && (JSON.parse(textOf(row)) as MembershipRow);
+  return row && (JSON.parse(decodeUtf8(row)) as MembershipRow);
 }
 
 /** Reads the term of the last entry that a backup has. */
-export async function termIn(chunks: AsyncIterable<Uint8Array>): Promise<number> {
+export async function readBackupTerm(chunks: AsyncIterable<Uint8Array>): Promise<number> {
   const row = await metaRow(chunks, "applied");
   return loadPosition({ get: () => row }).term;
 }
@@ -47,7 +47,7 @@ async function metaRow(chunks: AsyncIterable<Uint8Array>, name: string): Promise
   for await (const chunk of chunks) {
     for (const { column, keys, values } of decodeSnapshotRows(chunk)) {
       if (column !== "meta") return undefined;
-      const index = keys.findIndex((key) => textOf(key) === name);
+      const index = keys.findIndex((key) => decodeUtf8(key) === name);
       if (index >= 0) return values[index];
     }
   }

@@ -1,5 +1,5 @@
-import { lastTimeOf, type History, type Manifest } from "@quorate/backup";
-import { textOf } from "@quorate/base";
+import { lastBackupTime, type History, type Manifest } from "@quorate/backup";
+import { decodeUtf8 } from "@quorate/base";
 import { table } from "../../output/output-format";
 import { secondText } from "../../terminal/time-text";
 
@@ -8,14 +8,14 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
   const rows = histories.map((history) => [
     history.id,
     secondText(history.branch.since),
-    secondText(lastTimeOf(history)),
+    secondText(lastBackupTime(history)),
     String(history.made.at(-1)!.revision),
     keysText(history),
     String(history.made.length),
     historyRemarks(history),
   ]);
   const head = ["HISTORY", "FIRST BACKUP", "LAST BACKUP", "REVISION", "KEYS", "BACKUPS", "NOTE"];
-  return textOf(table(head, rows)).trimEnd();
+  return decodeUtf8(table(head, rows)).trimEnd();
 }
 
 /** Returns the number of keys in the last backup of a history that records it. An incremental backup has that number only in its `lineage` blob, if at all. */

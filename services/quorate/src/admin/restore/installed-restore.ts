@@ -3,17 +3,17 @@ import { accessSync, constants, existsSync, lchownSync, mkdirSync } from "node:f
 import { basename, dirname, resolve } from "node:path";
 import { listedIdOf, NoSuchBackupError, type RestorePoint } from "@quorate/backup";
 import { printable } from "@quorate/base";
-import { namesIn } from "@quorate/options";
+import { listDataDirectory } from "@quorate/options";
 import { readableMember, type InstalledMember } from "../../connection/installation";
 import { becomeServiceUser } from "../../connection/service-user";
 import { LOCAL_BACKUPS } from "../../installation/layout";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
 import { timeText } from "../../terminal/time-text";
-import { rememberedIn } from "./remembered-backups";
+import { findRememberedBackups } from "./remembered-backups";
 import type { Layout } from "./layouts";
 import type { GivenRestoreFlags } from "./missing-flags";
-import { choiceOf, refusal, withPointFlags } from "./refusal";
+import { toAlternative, refusal, withPointFlags } from "./refusal";
 import type { RestoreFlags } from "./restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
 
@@ -50,7 +50,7 @@ export function withInstalled(flags: GivenRestoreFlags, installed: InstalledMemb
  * @throws {CommandError} It is neither.
  */
 export function expectRoom({ dataDir, unit, name }: InstalledMember): void {
-  if (existsSync(dataDir) && namesIn(dataDir).length > 0)
+  if (existsSync(dataDir) && listDataDirectory(dataDir).length > 0)
     throw new CommandError(
       `${dataDir} is not empty, so nothing was changed. If it has the cluster's data, use \`${commandName()} recover\`, which keeps newer writes. ` +
         `Otherwise stop all members and agents (here: \`systemctl stop ${unit} backup-agent@${name}\`), move that directory away, and try again.`,
@@ -65,7 +65,7 @@ export function expectRoom({ dataDir, unit, name }: InstalledMember): void {
  * @throws {CommandError} There is no such point, or it may not be the newest.
  */
 export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean): Promise<OpenRestorePoint> {
-  const remembered = await rememberedIn({ target: flags.from, s3Files: flags.s3Files }, undefined);
+  const remembered = await findRememberedBackups({ target: flags.from, s3Files: flags.s3Files }, undefined);
   const opened = await openRestorePoint({ ...flags, remembered }).catch((cause: unknown) => {
     if (!(cause instanceof NoSuchBackupError) || !isInstalled) throw cause;
     throw new CommandError(
@@ -79,7 +79,7 @@ export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean):
   throw refusal(
     `Each machine has a ${LOCAL_BACKUPS} of its own, with the backups from when its agent was active. Another one may have later backups: ` +
       `compare \`${commandName()} backup list --from ${LOCAL_BACKUPS}\` on all, and restore where the revision is highest`,
-    [choiceOf(opened, withPointFlags)],
+    [toAlternative(opened, withPointFlags)],
   );
 }
 

@@ -2,11 +2,11 @@ import { randomBytes } from "node:crypto";
 import { join, resolve } from "node:path";
 import { hexId, parseHexId, messageOf } from "@quorate/base";
 import { isEncryptedUrl } from "@quorate/options";
-import { initialMembersOf, type RestoredMember } from "@quorate/raft-node";
+import { parseInitialMembers, type RestoredMember } from "@quorate/raft-node";
 import { usageError } from "../../terminal/command-error";
 import { shellQuote, commandName, flagOf } from "../../terminal/command-name";
 import { writeTopology } from "../../dev/data-directory";
-import { commandFor } from "../../connection/hints";
+import { devClusterCommand } from "../../connection/hints";
 import { MEMBERS_DEFAULT, newTopology } from "../../dev/topology";
 import { fenceOffEtcd } from "@quorate/member";
 import {
@@ -45,7 +45,7 @@ type ChooseId = (cluster: string, derivedId: bigint) => bigint;
  *
  * @throws {CommandError} A flag is missing or invalid.
  */
-export function layoutOf(flags: RestoreFlags, chooseId: ChooseId = (_, derivedId) => derivedId): Layout {
+export function chooseLayout(flags: RestoreFlags, chooseId: ChooseId = (_, derivedId) => derivedId): Layout {
   switch (flags.layout) {
     case "member":
       return memberLayout(flags, chooseId);
@@ -134,7 +134,7 @@ function raftNodeLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
   const parts = (flags.initialCluster ?? name).split(",").map((part) => part.replace(/\s*=\s*/, "=").trim());
   for (const part of parts.filter((entry) => !entry.includes("://") && entry.includes("=")))
     parseIdFlag("--initial-cluster", part.slice(part.indexOf("=") + 1));
-  const members = initialMembersOf(parts, cluster).map((member) => ({ peerUrls: [], ...member }));
+  const members = parseInitialMembers(parts, cluster).map((member) => ({ peerUrls: [], ...member }));
   const ownMember = members.find((member) => member.name === name);
   if (flags.memberId !== undefined && ownMember?.id !== parseIdFlag("--member-id", flags.memberId))
     throw usageError(
@@ -172,7 +172,7 @@ function devLayout(flags: RestoreFlags): Layout {
     members,
     memberDirectories: members.map(({ id, name }) => ({ memberId: id, directory: name })),
     finish: (directory) => writeTopology(directory, topology),
-    next: commandFor(flags.dataDir, "dev"),
+    next: devClusterCommand(flags.dataDir, "dev"),
   };
 }
 

@@ -14,7 +14,7 @@ export interface Choice {
 }
 
 /** Returns the command line that restores a state. */
-export type CommandFor = (plan: RestorePlan) => string;
+export type CommandBuilder = (plan: RestorePlan) => string;
 
 const POINT_FLAGS = [
   "--backup",
@@ -53,11 +53,11 @@ export function withAsOf({ point }: RestorePlan): string {
  *
  * @returns Other errors as they are.
  */
-export function explainedRefusal(error: unknown, buildCommand: CommandFor): unknown {
+export function explainedRefusal(error: unknown, buildCommand: CommandBuilder): unknown {
   if (error instanceof PointUnavailableError)
     return refusal(
       error.message,
-      error.offers.map((plan) => choiceOf(plan, buildCommand)),
+      error.offers.map((plan) => toAlternative(plan, buildCommand)),
       error,
     );
   if (!(error instanceof HistoryChoiceError)) return error;
@@ -69,7 +69,7 @@ export function explainedRefusal(error: unknown, buildCommand: CommandFor): unkn
   return refusal(error.message, choices, error);
 }
 
-export function choiceOf(plan: RestorePlan, buildCommand: CommandFor): Choice {
+export function toAlternative(plan: RestorePlan, buildCommand: CommandBuilder): Choice {
   return {
     what: `revision ${plan.point.revision}, written by ${timeText(plan.point.time)}`,
     command: buildCommand(plan),

@@ -3,24 +3,24 @@ import { rememberedBackupsAt, type RememberedBackup } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { readSources, type KnownBackups } from "@quorate/raft-node";
 import { readableMember, type BackupAccess } from "../../connection/installation";
-import { addressOf } from "../../connection/s3-settings";
+import { resolveStoreAddress } from "../../connection/s3-settings";
 
 /**
  * Returns the last backups in a target that the active agent and the member on this machine know of.
  *
  * @param dataDir Default: that of the member which `quorate init` has set up here.
  */
-export async function rememberedIn(
+export async function findRememberedBackups(
   { target, s3Files }: Pick<BackupAccess, "target" | "s3Files">,
   dataDir: string | undefined,
   { status, cluster }: { readonly status?: AgentStatus | undefined; readonly cluster?: string } = {},
 ): Promise<RememberedBackup[]> {
-  const address = await addressOf(target, s3Files);
+  const address = await resolveStoreAddress(target, s3Files);
   return rememberedBackupsAt(address, readRecordedBackups(dataDir ?? readableMember()?.dataDir), status, cluster);
 }
 
 /** Keeps only the backups of one cluster. Several clusters may share a target. */
-export function ofCluster(remembered: readonly RememberedBackup[] = [], name: string): RememberedBackup[] {
+export function filterByCluster(remembered: readonly RememberedBackup[] = [], name: string): RememberedBackup[] {
   return remembered.filter(({ cluster = name }) => cluster === name);
 }
 

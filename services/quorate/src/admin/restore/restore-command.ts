@@ -20,8 +20,8 @@ import {
 } from "./installed-restore";
 import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";
 import { nextSteps } from "./next-steps";
-import { layoutOf, resolveMemberDirectories } from "./layouts";
-import { bumpOf, HISTORY_HELP, jumpsByClock, selectionOf, type RestoreFlags } from "./restore-flags";
+import { chooseLayout, resolveMemberDirectories } from "./layouts";
+import { parseBumpRevision, HISTORY_HELP, jumpsByClock, parseRestoreTarget, type RestoreFlags } from "./restore-flags";
 import type { OpenRestorePoint } from "./restore-point";
 import { restoredId } from "./restored-id";
 import { restoredAccess } from "./restored-access";
@@ -106,9 +106,9 @@ export function restoreCommand(): Command {
  */
 async function restore(givenFlags: RestoreFlags, installed: InstalledMember | undefined): Promise<void> {
   // Validate the flags before the store is read, except those whose meaning depends on the backup.
-  selectionOf(givenFlags);
-  const bumpRevision = bumpOf(givenFlags);
-  if (givenFlags.sameMembers !== true) layoutOf(givenFlags);
+  parseRestoreTarget(givenFlags);
+  const bumpRevision = parseBumpRevision(givenFlags);
+  if (givenFlags.sameMembers !== true) chooseLayout(givenFlags);
   for (const directory of unfinishedRestores(givenFlags.dataDir))
     printWarning(
       `${directory} holds an unfinished restore. Unless that still runs, delete it to free the disk space`,
@@ -129,7 +129,7 @@ async function restore(givenFlags: RestoreFlags, installed: InstalledMember | un
         ? withMembers(givenFlags, await formerMembers(readEnd(repository, point)))
         : givenFlags),
     };
-    const layout = layoutOf(flags, (cluster, id) =>
+    const layout = chooseLayout(flags, (cluster, id) =>
       cluster === clusterOf ? restoredId(id, point.id, clusterIds, printWarning) : id,
     );
     if (bumpRevision > 0 && point.revision + bumpRevision <= highestRevision)

@@ -1,4 +1,4 @@
-import { bumpOf, selectionOf, type RestoreFlags } from "./restore-flags";
+import { parseBumpRevision, parseRestoreTarget, type RestoreFlags } from "./restore-flags";
 
 const FLAGS: RestoreFlags = { from: "/backups", clusterOf: "prod", dataDir: "/data", layout: "member" };
 
@@ -10,7 +10,7 @@ describe("selectionOf", () => {
     ["2026-01-31T23:30:00-05:30", "2026-02-01T05:00:00.000Z"],
   ])("reads the time %s as %s", (toTime, expected) => {
     const time = Date.parse(expected);
-    expect(selectionOf({ ...FLAGS, toTime })).toEqual({ time });
+    expect(parseRestoreTarget({ ...FLAGS, toTime })).toEqual({ time });
   });
 
   it.each([
@@ -23,20 +23,20 @@ describe("selectionOf", () => {
     "1769860800000",
     "",
   ])('refuses the time "%s"', (toTime) => {
-    expect(() => selectionOf({ ...FLAGS, toTime })).toThrow(
+    expect(() => parseRestoreTarget({ ...FLAGS, toTime })).toThrow(
       "--to-time needs an age such as 10m, or a time with its zone",
     );
   });
 
   it("selects one state, and the newest by default", () => {
-    expect(selectionOf(FLAGS)).toEqual("newest");
-    expect(selectionOf({ ...FLAGS, toRevision: "12" })).toEqual({ revision: 12 });
-    expect(selectionOf({ ...FLAGS, backup: "id" })).toEqual({ backup: "id" });
-    expect(() => selectionOf({ ...FLAGS, toRevision: "12", toTime: "2026-01-31T12:00:00Z" })).toThrow(
+    expect(parseRestoreTarget(FLAGS)).toEqual("newest");
+    expect(parseRestoreTarget({ ...FLAGS, toRevision: "12" })).toEqual({ revision: 12 });
+    expect(parseRestoreTarget({ ...FLAGS, backup: "id" })).toEqual({ backup: "id" });
+    expect(() => parseRestoreTarget({ ...FLAGS, toRevision: "12", toTime: "2026-01-31T12:00:00Z" })).toThrow(
       "exclude",
     );
     for (const toRevision of ["0", "-1", "1.5", "1e3", "9007199254740993"])
-      expect(() => selectionOf({ ...FLAGS, toRevision })).toThrow(
+      expect(() => parseRestoreTarget({ ...FLAGS, toRevision })).toThrow(
         "--to-revision needs a whole number of at least 1",
       );
   });
@@ -45,16 +45,16 @@ describe("selectionOf", () => {
 describe("bumpOf", () => {
   it("refuses to raise revisions that shall be kept", () => {
     const both = { ...FLAGS, bumpRevision: "1000", markCompacted: true, keepRevisions: true };
-    expect(() => bumpOf(both)).toThrow("exclude each other");
+    expect(() => parseBumpRevision(both)).toThrow("exclude each other");
   });
 
   it("raises revisions only together with --mark-compacted", () => {
-    expect(bumpOf(FLAGS)).toBe(0);
-    expect(bumpOf({ ...FLAGS, bumpRevision: "1000", markCompacted: true })).toBe(1000);
-    expect(() => bumpOf({ ...FLAGS, bumpRevision: "1000" })).toThrow("belong together");
-    expect(() => bumpOf({ ...FLAGS, markCompacted: true })).toThrow("belong together");
+    expect(parseBumpRevision(FLAGS)).toBe(0);
+    expect(parseBumpRevision({ ...FLAGS, bumpRevision: "1000", markCompacted: true })).toBe(1000);
+    expect(() => parseBumpRevision({ ...FLAGS, bumpRevision: "1000" })).toThrow("belong together");
+    expect(() => parseBumpRevision({ ...FLAGS, markCompacted: true })).toThrow("belong together");
     for (const bumpRevision of ["4503599627370497", "9007199254740991", "9007199254740993", "0"])
-      expect(() => bumpOf({ ...FLAGS, bumpRevision, markCompacted: true })).toThrow(
+      expect(() => parseBumpRevision({ ...FLAGS, bumpRevision, markCompacted: true })).toThrow(
         "--bump-revision needs a whole number from 1 to 4503599627370496",
       );
   });

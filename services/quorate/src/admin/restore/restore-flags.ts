@@ -2,7 +2,7 @@ import type { RememberedBackup, RestoreWish, S3Files } from "@quorate/backup";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { usageError } from "../../terminal/command-error";
 import { countOf } from "../../terminal/whole-number";
-import { timeOf } from "./time-flag";
+import { parseTimeFlag } from "./time-flag";
 
 export const HISTORY_HELP =
   "history to read, if several clusters had that name; `quorate backup list` shows them";
@@ -54,7 +54,7 @@ export interface RestoreFlags extends BackupChoice {
  *
  * @throws {CommandError} A flag is invalid, or two flags contradict each other.
  */
-export function selectionOf({
+export function parseRestoreTarget({
   backup,
   toRevision,
   toTime,
@@ -63,7 +63,7 @@ export function selectionOf({
     throw usageError("--backup, --to-revision and --to-time exclude each other");
   if (backup !== undefined) return { backup };
   if (toRevision !== undefined) return { revision: countOf("--to-revision", toRevision) };
-  return toTime === undefined ? "newest" : { time: timeOf("--to-time", toTime).time };
+  return toTime === undefined ? "newest" : { time: parseTimeFlag("--to-time", toTime).time };
 }
 
 /**
@@ -71,7 +71,7 @@ export function selectionOf({
  *
  * @throws {CommandError} --bump-revision or --mark-compacted is missing or invalid.
  */
-export function bumpOf({ bumpRevision, markCompacted, keepRevisions }: RestoreFlags): number {
+export function parseBumpRevision({ bumpRevision, markCompacted, keepRevisions }: RestoreFlags): number {
   if (keepRevisions === true && bumpRevision !== undefined)
     throw usageError("--keep-revisions and --bump-revision exclude each other");
   if ((bumpRevision === undefined) !== (markCompacted !== true))

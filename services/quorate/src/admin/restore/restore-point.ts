@@ -2,7 +2,7 @@ import {
   BackupKey,
   BackupKeyError,
   BackupRepository,
-  clustersIn,
+  listClusterNames,
   highestRevisionIn,
   judgeTarget,
   NoSuchBackupError,
@@ -20,9 +20,9 @@ import type { RestoreRequest } from "@quorate/restore";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { useS3Settings } from "../../connection/s3-settings";
 import { laterRevisionsWarning } from "./point-notes";
-import { explainedRefusal, withAsOf, withPointFlags, type CommandFor } from "./refusal";
-import { ofCluster } from "./remembered-backups";
-import { selectionOf, type BackupChoice } from "./restore-flags";
+import { explainedRefusal, withAsOf, withPointFlags, type CommandBuilder } from "./refusal";
+import { filterByCluster } from "./remembered-backups";
+import { parseRestoreTarget, type BackupChoice } from "./restore-flags";
 import { textLine } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 
@@ -65,7 +65,7 @@ export interface OpenRestorePoint extends JudgedPoint, AsyncDisposable {
  */
 export async function openRestorePoint(choice: BackupChoice, chooseHistory?: HistoryChooser): Promise<OpenRestorePoint> {
   const { encryptionKeyFile } = choice;
-  selectionOf(choice);
+  parseRestoreTarget(choice);
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   await using stack = new AsyncDisposableStack();
   using _settings = await useS3Settings(choice.from, choice.s3Files);
@@ -74,7 +74,7 @@ export async function openRestorePoint(choice: BackupChoice, chooseHistory?: His
   const repository = new BackupRepository({ cluster: clusterOf, key }, { store });
   const resolved = await findPoint(
     repository,
-    { ...choice, remembered: ofCluster(choice.remembered, clusterOf) },
+    { ...choice, remembered: filterByCluster(choice.remembered, clusterOf) },
     choice.asOf === undefined ? withPointFlags : withAsOf,
     chooseHistory,
   );
@@ -90,11 +90,11 @@ export async function openRestorePoint(choice: BackupChoice, chooseHistory?: His
 export async function findPoint(
   repository: BackupRepository,
   choice: Omit<BackupChoice, "from">,
-  buildCommand: CommandFor,
+  buildCommand: CommandBuilder,
   chooseHistory: HistoryChooser = () => undefined,
 ): Promise<JudgedPoint> {
   const { remembered, revisionAtTime } = choice;
-  const target = selectionOf(choice);
+  const target = parseRestoreTarget(choice);
   const namesBackup = typeof target === "object" && "backup" in target;
   const reportedTopics = new Set<string>();
   const buildRequest = ({ histories, problems }: ListedTarget): RestoreWish => {
@@ -165,7 +165,7 @@ export async function findPoint(
  * @throws {CommandError} The store has backups of no cluster, or of several.
  */
 async function onlyClusterIn(store: BlobStore, from: string): Promise<string> {
-  const clusters = await clustersIn(store, printWarning);
+  const clusters = await listClusterNames(store, printWarning);
   const [only, ...others] = clusters;
   if (only === undefined) throw new CommandError(`There are no backups in ${from}. Give another --from.`);
   if (others.length > 0)

@@ -43,7 +43,7 @@ export function withInstants(args: readonly string[], now = STARTED_AT): string[
  * @param orElse What else the flag takes, for the error message.
  * @throws {CommandError} The value is neither.
  */
-export function timeOf(flag: string, value: string, now = STARTED_AT, orElse = ""): GivenTime {
+export function parseTimeFlag(flag: string, value: string, now = STARTED_AT, orElse = ""): GivenTime {
   const text = value.trim().replaceAll(/\s+/g, " ");
   const seconds = parseAgeSeconds(value);
   if (seconds !== undefined && seconds * 1000 < now)

@@ -5,10 +5,10 @@ import { ConfigurationError, failure, InformationRequest, ok, warning, type Find
 import { Command } from "commander";
 import { StoredMemberError } from "@quorate/member-folder";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { rateOf } from "../../terminal/rate";
+import { parseRate } from "../../terminal/rate";
 import { interruptible } from "../../terminal/interruption";
 import { ProgressBar } from "../../terminal/progress-line";
-import { exitCodeOf, formatOf, renderFindings } from "../check/check-output";
+import { exitCodeOf, parseFindingsFormat, renderFindings } from "../check/check-output";
 
 const SAME_OPTIONS = "It takes the flags, ETCD_* variables or --config-file of the etcd on this machine.";
 /** How much the preparation lowers its CPU priority, so that etcd comes first. With an even lower priority, a starting member would wait for this process on a busy machine. */
@@ -70,7 +70,7 @@ async function check(
   args: readonly string[],
   flags: DirectoryFlags & { readonly output: string },
 ): Promise<void> {
-  const format = formatOf(flags.output);
+  const format = parseFindingsFormat(flags.output);
   const { parsed, isPartial, findings } = optionsToCheck(flagsOfEtcd(args, flags));
   const checked = parsed === undefined ? [] : await checkTakeover(parsed.options);
   const unchecked = warning("certificates", {
@@ -134,7 +134,7 @@ function optionsToCheck(args: readonly string[]): {
 
 async function prepare(args: readonly string[], flags: PrepareFlags): Promise<void> {
   const settings = {
-    bytesPerSecond: flags.rate === undefined ? undefined : rateOf(flags.rate),
+    bytesPerSecond: flags.rate === undefined ? undefined : parseRate(flags.rate),
     follows: flags.follow === true,
     forcesHashCheck: flags.hashKv === true,
   };

@@ -5,7 +5,7 @@
  */
 import { cronSchedule } from "@quorate/backup-agent";
 import { equalBytes } from "@quorate/base";
-import { objectOf, textAt, valueAt, type Json } from "@quorate/kubernetes";
+import { decodeObject, textAt, valueAt, type Json } from "@quorate/kubernetes";
 
 /**
  * Returns true if restoring the value `old` of a CronJob may repeat a run.
@@ -15,8 +15,8 @@ import { objectOf, textAt, valueAt, type Json } from "@quorate/kubernetes";
  */
 export function mayRepeatRun(old: Uint8Array, time: number, deleted?: Uint8Array): boolean {
   if (deleted !== undefined && equalBytes(old, deleted)) return false;
-  const cronJob = objectOf(old);
-  const last = deleted && objectOf(deleted);
+  const cronJob = decodeObject(old);
+  const last = deleted && decodeObject(deleted);
   const spec = valueAt(cronJob, "spec");
   if (valueAt(spec, "suspend") === true) return false;
   const earliestStart = time - Number(valueAt(spec, "startingDeadlineSeconds") ?? Infinity) * 1000;

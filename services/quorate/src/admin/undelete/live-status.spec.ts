@@ -1,5 +1,5 @@
-import { textOf, utf8 } from "@quorate/base";
-import { objectOf } from "@quorate/kubernetes";
+import { decodeUtf8, utf8 } from "@quorate/base";
+import { decodeObject } from "@quorate/kubernetes";
 import * as fc from "fast-check";
 import { Writer } from "protobufjs/minimal";
 import { differOnlyInStatus, withLiveStatus } from "./live-status";
@@ -57,8 +57,8 @@ describe("the live status", () => {
         `{"apiVersion":"a/v1","kind":"K","metadata":{"generation":${generation},"name":"x"},"spec":${spec},"status":${status}}`,
       );
     const spec = String.raw`{"9":1.0,"1":9007199254740993,"status":"\u003c\"},\\"}`;
-    expect(textOf(withLiveStatus(json(1, spec, "{}"), json(5, "2", '{"a":[1,{}]}'))!)).toBe(
-      textOf(json(6, spec, '{"a":[1,{}]}')),
+    expect(decodeUtf8(withLiveStatus(json(1, spec, "{}"), json(5, "2", '{"a":[1,{}]}'))!)).toBe(
+      decodeUtf8(json(6, spec, '{"a":[1,{}]}')),
     );
   });
 
@@ -69,7 +69,7 @@ describe("the live status", () => {
     await fc.assert(
       fc.property(parts, parts, (past, live) => {
         const spliced = withLiveStatus(encoded(past), encoded(live))!;
-        expect(objectOf(spliced)).toEqual(objectOf(encoded({ spec: past.spec, status: live.status })));
+        expect(decodeObject(spliced)).toEqual(decodeObject(encoded({ spec: past.spec, status: live.status })));
       }),
     );
   });

@@ -3,13 +3,13 @@
  *
  * The live status is spliced into the old value. Decoding and encoding the whole object instead could lose fields that this build doesn't know, or digits of a number. The generation is incremented too, because a controller ignores a generation that it has already observed.
  */
-import { concatBytes, textOf, utf8 } from "@quorate/base";
+import { concatBytes, decodeUtf8, utf8 } from "@quorate/base";
 import {
   decodeValue,
   equalJson,
   fieldNumberOf,
   objectAt,
-  objectOf,
+  decodeObject,
   protobufFields,
   textAt,
   valueAt,
@@ -35,8 +35,8 @@ export function differOnlyInStatus(a: Uint8Array, b: Uint8Array): boolean {
       resourceVersion: null,
     },
   });
-  const first = objectOf(a);
-  const second = first && objectOf(b);
+  const first = decodeObject(a);
+  const second = first && decodeObject(b);
   return first !== undefined && second !== undefined && equalJson(withoutStatus(first), withoutStatus(second));
 }
 
@@ -49,7 +49,7 @@ export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array |
   const apiVersion = textAt(current.object, "apiVersion")!;
   const hasSameFormat = old.format === current.format && textAt(old.object, "apiVersion") === apiVersion;
   const generation = Number(valueAt(current.object, "metadata", "generation") ?? 0);
-  if (hasSameFormat && old.format === "json") return spliceJson(textOf(past), textOf(live), generation);
+  if (hasSameFormat && old.format === "json") return spliceJson(decodeUtf8(past), decodeUtf8(live), generation);
   const status = fieldNumberOf(apiVersion, textAt(current.object, "kind")!, "status");
   // A kind that the schema lacks has its fields by number, and any of them may be the status.
   const isUnknown = Object.keys(current.object).some((name) => name.startsWith("#"));

@@ -7,7 +7,7 @@ import { kubernetesObjectOf, type KubernetesObject } from "./kubernetes-objects"
 import { otherOwnerKeys } from "./ownership";
 import { currentHeader, isReadable, unless, versionAt, type KeySelection } from "../past/cluster-reads";
 import type { PastKeys } from "../past/past-keys";
-import { keyUseOf, planUndo, type LiveObject, type Surroundings, type UndoPlan } from "./undo-plan";
+import { encryptionKeyUsageId, planUndo, type LiveObject, type Surroundings, type UndoPlan } from "./undo-plan";
 import { isWrite, stepFor, type KeyVersions, type UndoRequest, type UndoStep } from "./undo-step";
 import type { ValueSpool } from "./value-spool";
 
@@ -178,11 +178,11 @@ async function readSurroundings(
   });
   const objects = steps.filter(isWrite).flatMap(({ object }) => object ?? []);
   const usedKeys = new Set<string>();
-  for (const [keyUse, [object]] of Map.groupBy(objects, keyUseOf)) {
+  for (const [keyUse, [object]] of Map.groupBy(objects, encryptionKeyUsageId)) {
     if (keyUse === undefined) continue;
     const users = await unless(
       "PERMISSION_DENIED",
-      liveObjects(object!, client, (other) => keyUseOf(other) === keyUse, 1),
+      liveObjects(object!, client, (other) => encryptionKeyUsageId(other) === keyUse, 1),
     );
     if (users?.length === 1) usedKeys.add(keyUse);
   }

@@ -14,7 +14,7 @@ const REMEDY =
   "Before you remove a replacement, check what belongs to it: a claim may take its volume with it.";
 
 /** Describes what has happened to a key since the undo wrote it. Returns `undefined` if it is still the same object. */
-export function lossOf(
+export function describeObjectLoss(
   { writtenAt = Infinity, object }: UndoStep,
   current: KeyValue | undefined,
 ): string | undefined {
@@ -41,7 +41,7 @@ export async function checkResult(
   await pause(SETTLE_MS);
   const losses: string[] = [];
   await forEachConcurrently(objects, async (step) => {
-    const loss = lossOf(step, await withRetries((options) => client.get(step.past.key, options)));
+    const loss = describeObjectLoss(step, await withRetries((options) => client.get(step.past.key, options)));
     if (loss !== undefined) losses.push(`${step.past.keyText} ${loss}`);
   });
   for (const loss of losses.sort()) process.stderr.write(textLine(loss));

@@ -7,7 +7,7 @@ import { keyValueFields } from "../../output/kv-fields";
 import { keyValueJson } from "../../output/kv-json";
 import {
   fieldLines,
-  inParts,
+  renderInChunks,
   jsonLineParts,
   table,
   textLine,
@@ -20,7 +20,7 @@ import { timeCell, timeJson } from "../../output/revision-times";
 import type { PastKeys } from "../past/past-keys";
 import type { ReadPlan } from "./read-plan";
 import { confirmationsOf } from "./undo-plan";
-import { isWrite, keysText, namesOf, withValue, type UndoAction, type UndoStep } from "./undo-step";
+import { isWrite, keysText, listKeyNames, withValue, type UndoAction, type UndoStep } from "./undo-step";
 
 export interface PlanView {
   readonly format: OutputFormat;
@@ -63,7 +63,7 @@ export function renderPlan(
   const confirm = hazards.length > 0 ? confirmationsOf(hazards) : undefined;
   switch (view.format) {
     case "simple":
-      return inParts(rows, (step) => textLine(`${labelOf(step)} ${step.past.keyText}`));
+      return renderInChunks(rows, (step) => textLine(`${labelOf(step)} ${step.past.keyText}`));
     case "json":
       return isList
         ? jsonLineParts({ confirm }, "deleted", rows, (step) => ({
@@ -81,7 +81,7 @@ export function renderPlan(
             ...differencesJsonOf(step, view),
           }));
     case "fields":
-      return inParts(rows, (step) =>
+      return renderInChunks(rows, (step) =>
         fieldLines([
           isList ? ["DeletedRevision", deletionOf(step).revision] : ["Action", labelOf(step)],
           ...keyValueFields(redactedKeyValue(step, view), isList ? "Prev" : ""),
@@ -106,7 +106,7 @@ export function renderPlan(
 
 /** Shows what the undo would change in each live key, as `quorate changes` does. It is separate from the list of keys, because scripts parse that list. */
 export function renderDifferences(steps: readonly UndoStep[], view: PlanView): Iterable<Uint8Array> {
-  return inParts(steps, (step) => {
+  return renderInChunks(steps, (step) => {
     const comparison = comparisonOf(step, view);
     if (comparison === undefined) return EMPTY_BYTES;
     const lines = [
@@ -156,11 +156,11 @@ function differencesJsonOf(step: UndoStep, view: PlanView): JsonObject {
   return comparison === undefined ? {} : differencesJson(comparison);
 }
 
-export function summaryOf(plan: ReadPlan, { source }: PastKeys, { name }: PlanView): string[] {
+export function planSummaryLines(plan: ReadPlan, { source }: PastKeys, { name }: PlanView): string[] {
   const { pastRevision, isInexact, steps, unchanged, newer, missesDeletions } = plan;
   const stepsWith = (action: UndoAction): UndoStep[] => steps.filter((step) => step.action === action);
   const summaryLine = (chosen: readonly UndoStep[], text: string): string[] =>
-    chosen.length === 0 ? [] : [`${keysText(chosen.length)} ${text} (${namesOf(chosen)})`];
+    chosen.length === 0 ? [] : [`${keysText(chosen.length)} ${text} (${listKeyNames(chosen)})`];
   const creates = stepsWith("create");
   const overwrites = stepsWith("overwrite");
   const writes = [...creates, ...overwrites];
@@ -177,7 +177,7 @@ export function summaryOf(plan: ReadPlan, { source }: PastKeys, { name }: PlanVi
     );
   if (recreated.length > 0)
     lines.push(
-      `To be overwritten although they were created anew: ${keysText(recreated.length)} (${namesOf(recreated)}).`,
+      `To be overwritten although they were created anew: ${keysText(recreated.length)} (${listKeyNames(recreated)}).`,
     );
   if (recreated.some(({ object }) => object))
     lines.push("Kubernetes will delete what belongs to the new objects, such as the volume of a claim.");

@@ -1,10 +1,10 @@
 import { KeyValue } from "@quorate/client";
-import { objectOf } from "@quorate/kubernetes";
+import { decodeObject } from "@quorate/kubernetes";
 import * as fc from "fast-check";
 import { kubernetesObjectOf } from "./kubernetes-objects";
 import { otherOwnerKeys } from "./ownership";
-import { lossOf } from "./result-check";
-import { isMissed, keyUseOf, planUndo, unconfirmed, type Surroundings, type UndoPlan } from "./undo-plan";
+import { describeObjectLoss } from "./result-check";
+import { isMissed, encryptionKeyUsageId, planUndo, unconfirmed, type Surroundings, type UndoPlan } from "./undo-plan";
 import { isWrite, stepFor, type KeyVersions, type UndoRequest, type UndoStep } from "./undo-step";
 
 const PAST_REVISION = 10;
@@ -78,7 +78,7 @@ function planOf(past: readonly KeyValue[], live: readonly KeyValue[] = [], optio
     endedLeases: new Set([0x2an]),
     deletedCronJobs: new Map<string, Uint8Array>(),
     services: objects.filter(({ keyText }) => keyText.includes("/services/specs/")),
-    usedKeys: new Set(objects.flatMap(({ object }) => keyUseOf(object) ?? [])),
+    usedKeys: new Set(objects.flatMap(({ object }) => encryptionKeyUsageId(object) ?? [])),
     ...options,
     live: new Map([...otherOwnerKeys(steps)].map((key) => [key, liveAt(key)])),
   };
@@ -121,7 +121,7 @@ describe("an undo rewinds no work:", () => {
           replaced: isReplaced ? ["/"] : [],
         });
         const isWanted = then.spec.a !== now.spec.a && !["jobs", "pods", "leases"].includes(path);
-        const written = steps.filter(isWrite).map(({ past }) => objectOf(past.value)!);
+        const written = steps.filter(isWrite).map(({ past }) => decodeObject(past.value)!);
         expect(written.map(({ spec, status }) => ({ spec, status }))).toEqual(
           isWanted ? [{ spec: then.spec, status: now.status }] : [],
         );
@@ -252,7 +252,7 @@ describe("an undo rewinds no work:", () => {
       status: { phase: "Terminating" },
     });
     const { steps } = planOf([stored("namespaces/shop", { status: { phase: "Active" } })], [live]);
-    expect(objectOf(steps[0]!.past.value)).toMatchObject({ status: { phase: "Active" } });
+    expect(decodeObject(steps[0]!.past.value)).toMatchObject({ status: { phase: "Active" } });
   });
 });
 
@@ -542,7 +542,7 @@ it("the check after an undo finds an object that is gone, replaced or marked", (
   ];
   expect(
     [undefined, ...found.map((fields) => stored("deployments/shop/web", fields))].map((one) =>
-      lossOf(written, one),
+      describeObjectLoss(written, one),
     ),
   ).toEqual(["was deleted again", "was replaced by a new object", "is being deleted", undefined]);
 });

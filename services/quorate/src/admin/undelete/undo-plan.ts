@@ -6,7 +6,7 @@
 import { mayRepeatRun } from "./cron-jobs";
 import type { KubernetesObject } from "./kubernetes-objects";
 import { withOwnership, type OtherOwners } from "./ownership";
-import { isWrite, namesOf, withEndedLeases, type UndoRequest, type UndoStep } from "./undo-step";
+import { isWrite, listKeyNames, withEndedLeases, type UndoRequest, type UndoStep } from "./undo-step";
 import { writeOrder, type WriteOrder } from "./write-order";
 
 /** The values of `--confirm`. */
@@ -34,7 +34,7 @@ export interface Surroundings extends OtherOwners {
   readonly deletedCronJobs: ReadonlyMap<string, Uint8Array>;
   /** The live Services of all namespaces, if a step writes a Service. `undefined` if the user may not read them. */
   readonly services: readonly LiveObject[] | undefined;
-  /** The encryption keys that live objects use, as {@link keyUseOf} names them. */
+  /** The encryption keys that live objects use, as {@link encryptionKeyUsageId} names them. */
   readonly usedKeys: ReadonlySet<string>;
 }
 
@@ -90,7 +90,7 @@ export function isMissed(step: UndoStep): boolean {
 }
 
 /** Returns an id for the pair of an object's resource and encryption key. The API server has a separate list of encryption keys for each resource. */
-export function keyUseOf(object: KubernetesObject | undefined): string | undefined {
+export function encryptionKeyUsageId(object: KubernetesObject | undefined): string | undefined {
   return object?.encryptionKey && `${object.path} ${object.encryptionKey}`;
 }
 
@@ -101,7 +101,7 @@ function orderHazards({ unsafe }: WriteOrder): Hazard[] {
   return reasons.map((reason) => ({
     confirmation: "controllers-stopped",
     text:
-      `There is no safe order for these writes, because ${UNSAFE_TEXTS[reason]}: ${namesOf(unsafe[reason])}. ` +
+      `There is no safe order for these writes, because ${UNSAFE_TEXTS[reason]}: ${listKeyNames(unsafe[reason])}. ` +
       "Stop kube-controller-manager and your operators until the undo is done",
   }));
 }
@@ -133,19 +133,19 @@ function addressHazards(
   const unknown = serviceWrites.filter(({ object }) => isHidden || (object!.isEncrypted && changedServices.length > 0));
   if (unknown.length > 0)
     texts.push(
-      `Another Service may have taken an address of ${namesOf(unknown)}, but this command can't read them all. Check that with kubectl`,
+      `Another Service may have taken an address of ${listKeyNames(unknown)}, but this command can't read them all. Check that with kubectl`,
     );
   return texts.map((text) => ({ confirmation: "address-conflict", text }));
 }
 
 function encryptionKeyHazards(writes: readonly UndoStep[], { usedKeys }: Surroundings): Hazard[] {
-  const unused = writes.filter(({ object }) => object!.encryptionKey && !usedKeys.has(keyUseOf(object)!));
-  return [...Map.groupBy(unused, ({ object }) => keyUseOf(object)).values()].map((steps) => {
+  const unused = writes.filter(({ object }) => object!.encryptionKey && !usedKeys.has(encryptionKeyUsageId(object)!));
+  return [...Map.groupBy(unused, ({ object }) => encryptionKeyUsageId(object)).values()].map((steps) => {
     const { path, encryptionKey } = steps[0]!.object!;
     return {
       confirmation: "encryption-key",
       text:
-        `Found no live object in ${path} with the encryption key ${encryptionKey}, which these need: ${namesOf(steps)}. ` +
+        `Found no live object in ${path} with the encryption key ${encryptionKey}, which these need: ${listKeyNames(steps)}. ` +
         `Make sure that the API servers still have that key. Otherwise every list of ${path} fails`,
     };
   });

@@ -228,7 +228,7 @@ export function keysText(keys: number): string {
   return keys === 1 ? "1 key" : `${keys} keys`;
 }
 
-export function namesOf(steps: readonly UndoStep[]): string {
+export function listKeyNames(steps: readonly UndoStep[]): string {
   const names = steps.slice(0, LISTED_KEYS_MAX).map(({ past }) => past.keyText);
   return [...names, ...(steps.length > LISTED_KEYS_MAX ? ["…"] : [])].join(", ");
 }

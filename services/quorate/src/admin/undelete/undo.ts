@@ -1,5 +1,5 @@
 /** The flow of `quorate undelete`. The planner gets a source (the history, the backups or a snapshot) and a selection (the keys as of a moment, or those that are missing). The plan is then shown, confirmed, written and checked. */
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { prefix, QuorateError, type QuorateClient } from "@quorate/client";
 import { isInNamespace, isNamespaceName, parseRegistryKey, REGISTRY_PREFIX } from "@quorate/kubernetes";
 import { keyRange, type KeyFlags } from "../../client/range-flags";
@@ -14,9 +14,9 @@ import { timeText } from "../../terminal/time-text";
 import { wholeNumber } from "../../terminal/whole-number";
 import { originalArgs } from "../../terminal/word-bytes";
 import type { BackupChoice } from "../restore/restore-flags";
-import { momentOf, type Moment } from "../past/as-of";
+import { parseMoment, type Moment } from "../past/as-of";
 import { backupPages } from "../past/backup-pages";
-import { backupsOf } from "../past/find-backups";
+import { findBackupsToRead } from "../past/find-backups";
 import { lastDeletion } from "./last-deletion";
 import { requireWritableKeys } from "./long-keys";
 import { namespaceWarnings, type Namespace } from "./namespace-notes";
@@ -28,9 +28,9 @@ import { checkResult } from "./result-check";
 import { isSnapshotFile, Snapshot } from "../past/snapshot";
 import { requireOwnSnapshot } from "../past/snapshot-origin";
 import { takeBackCommand } from "./take-back";
-import { renderDifferences, renderPlan, summaryOf } from "./undo-output";
+import { renderDifferences, renderPlan, planSummaryLines } from "./undo-output";
 import { confirmationsOf, isMissed, unconfirmed } from "./undo-plan";
-import { isWrite, keysText, namesOf, type UndoStep } from "./undo-step";
+import { isWrite, keysText, listKeyNames, type UndoStep } from "./undo-step";
 import { carryOut } from "./undo-writes";
 import { ValueSpool } from "./value-spool";
 
@@ -70,7 +70,7 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
   const format = parseOutputFormat(flags.writeOut);
   const namespace = parseNamespace(key, flags);
   const selection = namespace ? namespaceSelection(namespace) : { range: keyRange(key!, flags) };
-  const asOfMoment = asOf === undefined ? undefined : pinnedMoment(momentOf(asOf), flags.plan);
+  const asOfMoment = asOf === undefined ? undefined : pinnedMoment(parseMoment(asOf), flags.plan);
   using snapshot = isSnapshotFile(flags.from) ? await Snapshot.open(flags.from) : undefined;
   const moment = asOfMoment ?? (snapshot && { revision: snapshot.revision });
   await withClient(flags, async (client, { cluster }) => {
@@ -104,7 +104,7 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
     await printParts(renderPlan(plan, view));
     if (format !== "json") await printParts(renderDifferences(plan.steps, view), process.stderr);
     const warnings = namespace ? await namespaceWarnings(namespace, plan.steps, client) : [];
-    for (const line of [...past.warnings, ...summaryOf(plan, past, view), ...warnings]) printToStderr(line);
+    for (const line of [...past.warnings, ...planSummaryLines(plan, past, view), ...warnings]) printToStderr(line);
     if (flags.yes === true) await carryOutAndCheck(plan, past, name, flags, client);
     else printNextSteps(plan, past, name, flags);
   });
@@ -112,7 +112,7 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
 
 async function readPast(pastSelection: PastSelection, client: QuorateClient, cluster: string | undefined): Promise<PastKeys> {
   const { flags, selection, snapshot, moment, earlier } = pastSelection;
-  const findBackups = (reason: string): Promise<BackupChoice> => backupsOf(flags, cluster, reason);
+  const findBackups = (reason: string): Promise<BackupChoice> => findBackupsToRead(flags, cluster, reason);
   if (moment === undefined) {
     const after = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
     if (flags.from === undefined) return await lastDeletion(selection.range, after, client);
@@ -238,7 +238,7 @@ function failureText(steps: readonly UndoStep[]): string {
     return `Left alone ${keys} that changed after the plan, such as ${past.keyText}. For a new plan, run the command without --plan and --yes.`;
   const advice =
     action === "uncertain" ? " Give --as-of a revision, or carry out the plan of a dry run with --plan." : "";
-  return `${keys} didn't come back (skip-${action}): ${namesOf(steps)}.${advice}`;
+  return `${keys} didn't come back (skip-${action}): ${listKeyNames(steps)}.${advice}`;
 }
 
 /**
@@ -275,12 +275,12 @@ function parseNamespace(key: Uint8Array | undefined, flags: UndoFlags): Namespac
   if (!isNamespaceName(name)) throw usageError(`"${name}" is not the name of a Kubernetes namespace.`);
   if (flags.fromKey === true || flags.rangeEnd !== undefined)
     throw usageError("--kubernetes-namespace chooses the keys, so leave out --from-key and --range-end.");
-  return { name, prefix: key?.length ? textOf(key).replace(/\/?$/, "/") : REGISTRY_PREFIX };
+  return { name, prefix: key?.length ? decodeUtf8(key).replace(/\/?$/, "/") : REGISTRY_PREFIX };
 }
 
 function namespaceSelection(namespace: Namespace): KeySelection {
   const has = (key: Uint8Array): boolean => {
-    const parsed = parseRegistryKey(textOf(key), namespace.prefix);
+    const parsed = parseRegistryKey(decodeUtf8(key), namespace.prefix);
     return parsed !== undefined && isInNamespace(parsed, namespace.name);
   };
   return { range: prefix(namespace.prefix), has };

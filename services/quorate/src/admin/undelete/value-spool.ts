@@ -4,7 +4,7 @@
  * An undo checks and orders all its keys before the first write. Reading the values a second time for the writes would need no file.
  * But a compaction could then remove them halfway, and a backup would have to be restored twice.
  */
-import { textOf } from "@quorate/base";
+import { decodeUtf8 } from "@quorate/base";
 import { KeyValue } from "@quorate/client";
 import { ScratchFile } from "../past/scratch-file";
 
@@ -71,11 +71,11 @@ class SpooledKeyValue implements KeyValue {
   }
 
   get keyText(): string {
-    return textOf(this.key);
+    return decodeUtf8(this.key);
   }
 
   get text(): string {
-    return textOf(this.value);
+    return decodeUtf8(this.value);
   }
 
   json(): unknown {

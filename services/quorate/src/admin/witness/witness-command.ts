@@ -1,6 +1,6 @@
 import { pause, printable, systemClock } from "@quorate/base";
 import type { QuorateClient } from "@quorate/client";
-import { witnessOf, witnessProblem, witnessText, type Overview } from "@quorate/inspection";
+import { summarizeWitness, witnessProblem, witnessText, type Overview } from "@quorate/inspection";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
@@ -65,7 +65,7 @@ async function changeWitness(
     await request(client, CHANGE_TIMEOUT_MS);
     for (const deadline = systemClock.now() + SETTLE_MS; ; await pause(POLL_MS)) {
       const current = await client.inspection.overview();
-      const { state, faults = [] } = witnessOf(current.members) ?? {};
+      const { state, faults = [] } = summarizeWitness(current.members) ?? {};
       const isChanging = (state === "changing" || state === "unknown") && faults.length === 0;
       if (!isChanging || systemClock.now() >= deadline) return current;
     }
@@ -74,7 +74,7 @@ async function changeWitness(
 }
 
 function print({ members }: Overview, { writeOut }: OutputFlags): void {
-  const witness = witnessOf(members);
+  const witness = summarizeWitness(members);
   if (writeOut === "json") return void process.stdout.write(`${JSON.stringify(witness ?? {})}\n`);
   const problem = witnessProblem(members);
   const lines =

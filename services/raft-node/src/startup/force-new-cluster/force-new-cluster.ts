@@ -10,9 +10,9 @@ import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
 import { generateTokenKey } from "@quorate/tokens";
 import type { NodeMember } from "@quorate/wire";
-import { endOf } from "../../log/log-end";
+import { lastLogPosition } from "../../log/log-end";
 import type { NodeOptions } from "../../options";
-import { lookAtState } from "../stored-identity";
+import { inspectState } from "../stored-identity";
 import { rewriteAnchor, planNewCluster } from "./plan-new-cluster";
 
 /**
@@ -41,7 +41,7 @@ export async function forceNewCluster(
   await using log: LogStorage = await RocksLogStorage.open({ directory });
   const { identity, compacted } = log.start;
   if (identity.memberId !== memberId) refuse(`it belongs to member ${hexId(identity.memberId)}`);
-  const { position, membership, auth } = await lookAtState(dataDir, compacted.index);
+  const { position, membership, auth } = await inspectState(dataDir, compacted.index);
   const isRenamed = identity.clusterName !== cluster;
 
   const plan = planNewCluster(
@@ -70,7 +70,7 @@ export async function forceNewCluster(
       const removedMembers = membership.members.filter(({ id }) => id !== memberId);
       // The only voter has every acknowledged write, so its leases go on.
       const hasAllWrites = votersOf(membership.configuration).every((id) => id === memberId);
-      const { index } = endOf(log.start).at;
+      const { index } = lastLogPosition(log.start).at;
       const former = { clusterId: identity.clusterId, mark: options.lineage?.mark };
       const newLineageFields = {
         restoredIndex: hasAllWrites ? 0 : index,

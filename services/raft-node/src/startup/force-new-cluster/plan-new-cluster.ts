@@ -4,7 +4,7 @@ import { crcChainHash, type LogIndex, type Term, type HardState } from "@quorate
 import type { AppliedPosition, ClusterMember, MembershipChange } from "@quorate/state-machine";
 import type { LogIdentity, LogStart, LogWrite, Anchor, LogStorage } from "@quorate/storage";
 import { encodeAuthCommand, encodeCommandBatch, encodeMembershipEntry } from "@quorate/wire";
-import { endOf } from "../../log/log-end";
+import { lastLogPosition } from "../../log/log-end";
 
 /** The new cluster. */
 export interface NewClusterRequest {
@@ -127,7 +127,7 @@ export function planInPlaceRecovery(
   const member = { id, name, peerUrls, clientUrls: [] };
   const revision = ancestors[0]!.nextRevision!;
   const change: MembershipChange = { kind: "recover", clusterId, member, revision, sites };
-  const { at, chain } = endOf(start);
+  const { at, chain } = lastLogPosition(start);
   const term = (start.hardState.term + 1) as Term;
   const first = entryAfter(
     { index: at.index, term, chain },

@@ -1,10 +1,10 @@
-import { partsOfId } from "@quorate/backup";
+import { parseBackupId } from "@quorate/backup";
 import type { ListedBackups } from "@quorate/lifecycle";
 
 /** Returns the latest of these backups. An id begins with its time. */
-export function lastBackupOf(ids: readonly string[]): ListedBackups["last"] {
+export function findLastBackup(ids: readonly string[]): ListedBackups["last"] {
   const id = ids.toSorted().at(-1);
   if (id === undefined) return undefined;
-  const { time } = partsOfId(id)!;
+  const { time } = parseBackupId(id)!;
   return { id, time, timeText: new Date(time).toISOString().replace(".000Z", "Z") };
 }

@@ -13,7 +13,7 @@ import {
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { areBackupsGivenUp, type QueryResponses, type Flags, type ListedBackups } from "@quorate/lifecycle";
-import { lastBackupOf } from "./last-backup";
+import { findLastBackup } from "./last-backup";
 import { openBackup, type BackupLocation } from "./open-backup";
 
 /**
@@ -43,7 +43,7 @@ export async function judgeInitialPlan(
 ): Promise<QueryResponses["initialBackup"]> {
   let last: ListedBackups["last"];
   const selectNewest = ({ manifests, problems, unfinished }: ListedTarget): RestoreWish => {
-    last = lastBackupOf([...[...manifests, ...problems].map(({ id }) => id), ...unfinished]);
+    last = findLastBackup([...[...manifests, ...problems].map(({ id }) => id), ...unfinished]);
     return { target: "newest" };
   };
   const newest = await judgeTarget(repository, selectNewest, [], clock).catch((error: unknown) => {

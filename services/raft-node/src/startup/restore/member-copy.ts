@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { copyFile, link, mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { compareLogEnds, type LogEnd, type RecentChanges } from "@quorate/lineage";
-import { fenceOf, LOG_DIRECTORY } from "@quorate/member-folder";
+import { readFence, LOG_DIRECTORY } from "@quorate/member-folder";
 import type { Entry, EntryId, LogIndex } from "@quorate/raft";
 import {
   STATE_COLUMNS,
@@ -23,9 +23,9 @@ import { encodeSnapshotRows } from "@quorate/wire";
 import { committedEntry } from "../../apply/committed-entries";
 import type { AppliedState } from "../../disk/applied-state";
 import { openAppliedState } from "../../disk/open-applied-state";
-import { endOf } from "../../log/log-end";
+import { lastLogPosition } from "../../log/log-end";
 import { ChunkRows } from "../../snapshots/chunk-rows";
-import { recentChangesIn } from "./recent-changes";
+import { hashRecentChanges } from "./recent-changes";
 
 /** The contents of a stopped member: its state, with every entry of its log applied. */
 export interface CopyContents {
@@ -83,7 +83,7 @@ export async function openMemberCopy(
   scratch: string,
   query: CopyQuery = {},
 ): Promise<MemberCopy> {
-  const fence = fenceOf(nodeDir);
+  const fence = readFence(nodeDir);
   if (fence !== undefined) throw new StorageIdentityError(`its ${fence.part} is corrupt: ${fence.why}`);
   await using stack = new AsyncDisposableStack();
   const remove = (): Promise<void> => rm(scratch, { recursive: true, force: true });
@@ -94,20 +94,20 @@ export async function openMemberCopy(
   await using log = await RocksLogStorage.open({ directory: join(scratch, LOG_DIRECTORY) });
   const state = await openAppliedState(scratch, log.start.compacted.index);
   stack.use(state.storage);
-  const contents = contentsOf(log, state, query);
+  const contents = readCopyContents(log, state, query);
   const owned = stack.move();
   return { ...contents, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
 
 /** Applies the whole log to `state`, which therefore must be a copy. */
-export function contentsOf(
+export function readCopyContents(
   log: LogStorage,
   state: AppliedState,
   { fromIndex, fork }: CopyQuery,
 ): CopyContents {
   applyUpTo(log.start.hardState.commit, log, state);
   const { position: committed, membership: before } = state.stateMachine;
-  applyUpTo(endOf(log.start).at.index, log, state);
+  applyUpTo(lastLogPosition(log.start).at.index, log, state);
   const { position, membership } = state.stateMachine;
   return {
     identity: log.start.identity,
@@ -117,9 +117,9 @@ export function contentsOf(
     position,
     membership,
     isLearner: [before, membership].every((version) => isLearner(version, log.start.identity.memberId)),
-    isLogShort: endOf(log.start).at.index < position.index,
+    isLogShort: lastLogPosition(log.start).at.index < position.index,
     ...(fork && { sinceFork: findWritesSinceFork(fork, log) }),
-    recentChanges: () => recentChangesIn(state.store, position),
+    recentChanges: () => hashRecentChanges(state.store, position),
     chunks: () => readChunks(state),
   };
 }
@@ -147,7 +147,7 @@ async function copyDatabase(from: string, to: string): Promise<void> {
 }
 
 function applyUpTo(index: LogIndex, log: LogStorage, { stateMachine, store }: AppliedState): void {
-  const last = Math.min(index, endOf(log.start).at.index) as LogIndex;
+  const last = Math.min(index, lastLogPosition(log.start).at.index) as LogIndex;
   const { index: compacted } = log.start.compacted;
   if (stateMachine.position.index < compacted)
     throw new StorageIdentityError(
@@ -163,7 +163,7 @@ function applyUpTo(index: LogIndex, log: LogStorage, { stateMachine, store }: Ap
 
 function findWritesSinceFork(fork: LogEnd, log: LogStorage): SinceFork {
   const { compacted } = log.start;
-  const end = endOf(log.start).at.index;
+  const end = lastLogPosition(log.start).at.index;
   const read = (from: number, to: number): readonly Entry[] =>
     log.read(from as LogIndex, to as LogIndex, Infinity);
   const termAt = (index: number): number | undefined => {
@@ -195,7 +195,7 @@ function estimateFirstRevision(
   { revision }: AppliedPosition,
 ): number | undefined {
   if (fromIndex <= log.start.compacted.index) return undefined;
-  const last = endOf(log.start).at.index;
+  const last = lastLogPosition(log.start).at.index;
   let requests = 0;
   for (let next = fromIndex; next <= last;) {
     const entries = log.read(next as LogIndex, last, STEP_BYTES);

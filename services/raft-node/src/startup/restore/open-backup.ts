@@ -1,10 +1,10 @@
 import {
   BackupKey,
   BackupRepository,
-  clustersIn,
+  listClusterNames,
   HistoryChoiceError,
   judgeTarget,
-  linksOf,
+  chainLinksById,
   NoSuchBackupError,
   openBlobStore,
   originOf,
@@ -62,7 +62,7 @@ export async function openBackup(
 async function findBackup(id: string, store: BlobStore, key: BackupKey | undefined): Promise<FoundBackup> {
   const newest: string[] = [];
   const possibleMatches: FoundBackup[] = [];
-  for (const cluster of await clustersIn(store)) {
+  for (const cluster of await listClusterNames(store)) {
     const repository = new BackupRepository({ cluster, key }, { store });
     let manifests: readonly Manifest[] = [];
     let isListed = false;
@@ -78,7 +78,7 @@ async function findBackup(id: string, store: BlobStore, key: BackupKey | undefin
     } catch (error) {
       if (isListed || !(error instanceof NoSuchBackupError) || error instanceof HistoryChoiceError) throw error;
     }
-    const last = [...linksOf(manifests).keys()].at(-1);
+    const last = [...chainLinksById(manifests).keys()].at(-1);
     if (last !== undefined) newest.push(`The newest one of ${cluster} is ${last}.`);
   }
   // The id of a merged segment is known only by its second and its revision, which another cluster may have too.

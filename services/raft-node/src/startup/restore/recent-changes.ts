@@ -7,7 +7,7 @@ import type { AppliedPosition } from "@quorate/state-machine";
 const REVISIONS_MAX = 100_000;
 
 /** Hashes the changes of each of the newest revisions. Only what clients see counts, because members store events in different ways. */
-export function recentChangesIn(
+export function hashRecentChanges(
   view: ReadView,
   { revision, compactRevision }: AppliedPosition,
 ): RecentChanges {
