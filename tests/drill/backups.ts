@@ -3,7 +3,7 @@ import {
   BackupKey,
   BackupRepository,
   openBlobStore,
-  judgeTarget,
+  planFromTarget,
   PointUnavailableError,
   type RestorePoint,
 } from "@quorate/backup";
@@ -12,7 +12,7 @@ import { clientTls } from "../harness/certificate-directory";
 import { succeed } from "../harness/child-process";
 import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
-import { KeptProcess } from "../harness/supervised-process";
+import { ManagedProcess } from "../harness/supervised-process";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { checkEqual, readContents } from "./contents";
 import type { Installation } from "./installation/installation";
@@ -27,11 +27,11 @@ export async function newestBackup({ profile, cluster }: Installation): Promise<
   await using store = await openBlobStore(profile.path("backups"));
   const key = await BackupKey.fromFile(profile.backupKey);
   try {
-    return (await judgeTarget(new BackupRepository({ cluster, key }, { store }), { target: "newest" })).plan
+    return (await planFromTarget(new BackupRepository({ cluster, key }, { store }), { target: "newest" })).plan
       .point;
   } catch (error) {
-    if (error instanceof PointUnavailableError && error.doubt?.mayPass === true)
-      return error.offers[0]!.point;
+    if (error instanceof PointUnavailableError && error.doubt?.mayBeTransient === true)
+      return error.alternatives[0]!.point;
     throw error;
   }
 }
@@ -76,7 +76,7 @@ export async function checkNewestBackup(
     ...urls,
     ...profile.serverTlsFlags(machines[0]!),
   ];
-  stack.adopt(new KeptProcess({ command, logPath: `${disk}.log` }), (member) => member.kill()).start();
+  stack.adopt(new ManagedProcess({ command, logPath: `${disk}.log` }), (member) => member.kill()).start();
   const tls = clientTls(profile.certificateOf("client"));
   const client = stack.adopt(new EtcdClient({ address: RESTORED_ADDRESS, tls }), (open) => open.close());
   const restored = await eventually("the restored member to serve", WAIT, () => readContents(client));

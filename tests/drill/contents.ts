@@ -3,13 +3,13 @@ import { binaryString } from "@quorate/base";
 import type { EtcdClient } from "../harness/etcd-client";
 import { KEYS } from "./application/keys";
 
-export interface Stored {
+export interface StoredValue {
   readonly value: string;
   readonly modRevision: number;
   readonly version: number;
 }
 
-export type Contents = ReadonlyMap<string, Stored>;
+export type Contents = ReadonlyMap<string, StoredValue>;
 
 /** Reads the application's keys. @param revision Default: the newest. */
 export async function readContents(client: EtcdClient, revision = 0): Promise<Contents> {
@@ -30,13 +30,13 @@ export async function readContents(client: EtcdClient, revision = 0): Promise<Co
   );
 }
 
-export function entriesBelow(contents: Contents, prefix: string): [string, Stored][] {
+export function entriesWithPrefix(contents: Contents, prefix: string): [string, StoredValue][] {
   return [...contents].filter(([key]) => key.startsWith(prefix));
 }
 
 /** @throws {Error} The copy differs from the store. */
 export function checkEqual(name: string, copy: Contents, store: Contents): void {
-  const fingerprint = (stored?: Stored): string => `${stored?.modRevision} ${stored?.version} ${stored?.value}`;
+  const fingerprint = (stored?: StoredValue): string => `${stored?.modRevision} ${stored?.version} ${stored?.value}`;
   const keys = [...new Set([...copy.keys(), ...store.keys()])];
   const differing = keys.filter((key) => fingerprint(copy.get(key)) !== fingerprint(store.get(key)));
   checkNone(`keys differ between ${name} and the store`, differing);

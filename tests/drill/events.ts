@@ -13,14 +13,14 @@ import { busiestLink } from "./installation/traffic";
 import type { Machine, Unit } from "./installation/unit";
 import { rotateCertificates, rotateNatsSecrets, rotatePasswords } from "./rotations";
 import { check, type Scenario } from "./scenario";
-import { endure, FAULT_MIN_MS } from "./single-failure";
+import { injectFault, FAULT_MIN_MS } from "./single-failure";
 import type { EventName } from "./table";
 
 /** The number of puts that a disaster waits for, and that the survivors don't get. Without them it might lose nothing, and prove nothing. */
 const PUTS_TO_LOSE = 5;
 
 /** The script of each event. It begins with a healthy cluster, and ends when the operator has done what the product advises. */
-export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<void>>> = {
+export const EVENT_SCRIPTS: Readonly<Record<EventName, (scenario: Scenario) => Promise<void>>> = {
   crash: (scenario) => loseOneMachine(scenario, "crash"),
 
   "wiped-disk": (scenario) => loseOneMachine(scenario, "destroy"),
@@ -34,7 +34,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
   async partition(scenario) {
     const victim = await chooseVictim(scenario);
     const { operator, voters } = scenario.installation;
-    await endure(scenario, {
+    await injectFault(scenario, {
       cause: () => isolate(scenario, [victim]),
       async meanwhile() {
         // With a witness either side may win, and both are unready until one has.
@@ -90,7 +90,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     const { installation, application } = scenario;
     const active = await installation.operator.until("an active backup agent", async () => {
       for (const agent of installation.unitsOn(installation.machines, "backup-agent"))
-        if (/^quorate_backup_active 1$/m.test(await agent.page("metrics"))) return agent;
+        if (/^quorate_backup_active 1$/m.test(await agent.fetchMonitoring("metrics"))) return agent;
       return undefined;
     });
     await freeze(scenario, [active], async () => {
@@ -108,7 +108,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     const chains = ["input", "output"].map(
       (hook) => `add chain ip routes ${hook} { type filter hook ${hook} priority 0; ${drops} }`,
     );
-    await endure(scenario, {
+    await injectFault(scenario, {
       cause: () => broker.machine.host.shell(`nft 'add table ip routes; ${chains.join("; ")}'`),
       // The services' direct connections hide the cut for some seconds.
       meanwhile: () => pause(FAULT_MIN_MS).then(() => checkApplicationWorks(scenario)),
@@ -228,7 +228,7 @@ async function chooseVictim({ installation, prng }: Scenario): Promise<Machine> 
 async function loseOneMachine(scenario: Scenario, how: "crash" | "destroy"): Promise<void> {
   const victim = await chooseVictim(scenario);
   scenario.failure?.clients.ignoreClientOn(victim);
-  await endure(scenario, {
+  await injectFault(scenario, {
     cause: () => scenario.installation[how]([victim]),
     meanwhile: () => checkServesWithout(scenario, victim),
     repair: () => scenario.installation.boot([victim]),
@@ -241,7 +241,7 @@ function freeze(
   meanwhile = () => checkApplicationWorks(scenario),
 ): Promise<void> {
   logToJournal(`The fault hits ${units.map(({ name }) => name).join(", ")}.`);
-  return endure(scenario, {
+  return injectFault(scenario, {
     cause: () => units.forEach((unit) => unit.pause()),
     meanwhile,
     repair: () => units.forEach((unit) => unit.signal("SIGCONT")),
@@ -263,7 +263,7 @@ function freezeInMember(
 ): Promise<void> {
   const member = scenario.installation.unitsOn([victim], "member")[0]!;
   scenario.failure?.clients.ignoreClientOn(victim);
-  return endure(scenario, {
+  return injectFault(scenario, {
     cause: () => member.pauseOnly(which),
     meanwhile,
     repair: () => member.signal("SIGCONT"),
@@ -290,7 +290,7 @@ async function checkServesWithout(scenario: Scenario, missing: Machine): Promise
     await operator.untilDoctor(
       others[0]!,
       `miss ${missing.name}`,
-      ({ reserve, problems }) => reserve === 0 && problems.includes(missing.name),
+      ({ faultTolerance: reserve, problems }) => reserve === 0 && problems.includes(missing.name),
     );
   });
 }

@@ -9,14 +9,14 @@ import { Application } from "./application/application";
 import { logToJournal } from "./application/progress";
 import { untilBackedUp } from "./backups";
 import { checkNone } from "./contents";
-import { PLAYS } from "./events";
+import { EVENT_SCRIPTS } from "./events";
 import { Members } from "./installation/members";
 import { OWN_IP, Profile } from "./installation/profile";
 import { Services } from "./installation/services";
 import type { Machine } from "./installation/unit";
 import type { Scenario } from "./scenario";
 import type { Plan, Topology } from "./table";
-import { judge } from "./verdict";
+import { runAndJudgeEvent } from "./verdict";
 
 /** The pipe on which `runPlan` reads the cells. */
 const CELLS_FD = 3;
@@ -30,7 +30,7 @@ async function main(directory: string, plan: Plan): Promise<void> {
   for (const [index, event] of plan.events.entries()) {
     if (event === "upgrade" && index > 0) break;
     logToJournal(`== ${event}`);
-    const { cell, canGoOn: canContinue } = await judge(scenario, event, PLAYS[event]);
+    const { cell, canContinue } = await runAndJudgeEvent(scenario, event, EVENT_SCRIPTS[event]);
     writeSync(CELLS_FD, `${JSON.stringify(cell)}\n`);
     if (!canContinue) break;
   }
@@ -61,7 +61,7 @@ async function setUp(
   const build =
     events[0] === "upgrade" ? await buildEarlier(lastCommit, profile.path("release")) : repositoryRoot;
   const installation = new (topology === "services" ? Services : Members)(topology, machines, profile, build);
-  await installation.found();
+  await installation.bootstrap();
   const application = await Application.start(installation);
   checkNone("parts of the application have never worked", await application.stalledParts());
   await untilBackedUp(installation, application.etcd.puts.acknowledged.at(-1)!.revision);

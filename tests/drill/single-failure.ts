@@ -21,7 +21,7 @@ export interface Fault {
 }
 
 /** Causes one fault, runs its checks, and repairs it. If it is measured as a single failure, it lasts longer than a lock's TTL, however soon the application works again. */
-export async function endure(
+export async function injectFault(
   { failure }: { readonly failure?: SingleFailure | undefined },
   { cause, meanwhile, repair }: Fault,
 ): Promise<void> {

@@ -1,8 +1,8 @@
 // Goal: the drill can't pass by overlooking something. Method: made-up results with one mistake each.
 import { KEYS } from "./application/keys";
 import { Ledger } from "./application/ledger";
-import { Deliveries, Part, Progress, type Call } from "./application/progress";
-import { longestWait, PROMPT_MS, waitAfterFault } from "./application/waits";
+import { Deliveries, ApplicationPart, Progress, type Call } from "./application/progress";
+import { longestWait, SLOW_CALL_MS, waitAfterFault } from "./application/waits";
 import { checkEqual, type Contents } from "./contents";
 import { unexpectedResults, type ExpectedFailure } from "./expected-failures";
 import { parseKeptRevision } from "./installation/installation";
@@ -105,8 +105,8 @@ describe("a client's wait", () => {
   const losing = (from: number, to: number, everyMs = 250) =>
     callsWith((at) => at >= from && at < to && at % everyMs === 0 && LOST);
 
-  function partWith(name: string, calls: readonly Call[]): Part {
-    const part = new Part(name);
+  function partWith(name: string, calls: readonly Call[]): ApplicationPart {
+    const part = new ApplicationPart(name);
     part.calls.push(...calls);
     return part;
   }
@@ -163,7 +163,7 @@ describe("a client's wait", () => {
   });
 
   it("includes the lag of a watcher, and of a job that others overtake", () => {
-    const [watch, worker] = [new Deliveries(new Part("watch")), new Deliveries(new Part("worker"))];
+    const [watch, worker] = [new Deliveries(new ApplicationPart("watch")), new Deliveries(new ApplicationPart("worker"))];
     now = 10_500;
     for (const deliveries of [watch, worker]) for (const write of [1, 2]) deliveries.expect(write);
     worker.arrive(2);
@@ -175,7 +175,7 @@ describe("a client's wait", () => {
   });
 
   it("leaves out an event that comes before the acknowledgement of its write", () => {
-    const watch = new Deliveries(new Part("watch"));
+    const watch = new Deliveries(new ApplicationPart("watch"));
     watch.arriveUpTo(1);
     watch.expect(1);
     watch.arriveUpTo(2);
@@ -206,8 +206,8 @@ describe("a client's wait", () => {
     expect(judgeSingleFailure(parts, [], WHOLE, FAULT).findings).toEqual([
       "wait: more than 15 s after the repair: a 16.3 s (33 failed)",
     ]);
-    expect(judgeWaits(parts, WHOLE, "rolling-restart", PROMPT_MS).findings).toHaveLength(1);
-    expect(judgeWaits(parts, WHOLE, "restore", PROMPT_MS).findings).toEqual([]);
+    expect(judgeWaits(parts, WHOLE, "rolling-restart", SLOW_CALL_MS).findings).toHaveLength(1);
+    expect(judgeWaits(parts, WHOLE, "restore", SLOW_CALL_MS).findings).toEqual([]);
   });
 
   it("reports each lock that is lost during the event, but none of an earlier event", () => {
@@ -218,7 +218,7 @@ describe("a client's wait", () => {
       progress.trackLoss(`the lock at ${now}`, { lost: lock.signal });
       lock.abort();
     }
-    expect(judgeSingleFailure([new Part("a")], progress.losses, WHOLE, FAULT).findings).toEqual([
+    expect(judgeSingleFailure([new ApplicationPart("a")], progress.losses, WHOLE, FAULT).findings).toEqual([
       "held: clients have lost the lock at 5000, the lock at 30000",
     ]);
   });

@@ -3,14 +3,14 @@ import { readFileSync } from "node:fs";
 import { orderViolations } from "../e2e/support/write-load";
 import type { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
-import type { Count } from "../consistency/workloads/lock-contender";
+import type { LockedCounter } from "../consistency/workloads/lock-contender";
 import { WORKS_WITHIN_MS, type Application } from "./application/application";
 import { ExtraClients } from "./application/extra-clients";
 import { KEYS } from "./application/keys";
-import type { Call, Part, Progress } from "./application/progress";
-import { failedCalls, longestWait, PROMPT_MS, waitAfterFault, type Period } from "./application/waits";
+import type { Call, ApplicationPart, Progress } from "./application/progress";
+import { failedCalls, longestWait, SLOW_CALL_MS, waitAfterFault, type Period } from "./application/waits";
 import { checkNewestBackup } from "./backups";
-import { checkEqual, checkNone, entriesBelow, readContents, type Contents } from "./contents";
+import { checkEqual, checkNone, entriesWithPrefix, readContents, type Contents } from "./contents";
 import { check, type Scenario } from "./scenario";
 import type { SingleFailure } from "./single-failure";
 import { SINGLE_FAILURES, type Cell, type EventName, type Wait } from "./table";
@@ -40,11 +40,11 @@ type Waits = Pick<Cell, "slowest" | "afterRepair" | "findings">;
  *
  * @returns The result, and whether the cluster and the application are fit for another event.
  */
-export async function judge(
+export async function runAndJudgeEvent(
   baseScenario: Scenario,
   event: EventName,
   play: (scenario: Scenario) => Promise<void>,
-): Promise<{ readonly cell: Cell; readonly canGoOn: boolean }> {
+): Promise<{ readonly cell: Cell; readonly canContinue: boolean }> {
   const { installation, application, findings, isMachineBusy } = baseScenario;
   const { etcd, instances, progress } = application;
   const isSingleFailure = !isMachineBusy && SINGLE_FAILURES.some((name) => name === event);
@@ -52,7 +52,7 @@ export async function judge(
   const failure: SingleFailure | undefined = clients && { clients };
   const scenario = { ...baseScenario, failure };
   const judgedClients = (): Progress[] => [progress, ...(clients?.progress ?? [])];
-  const parts = (): Part[] => judgedClients().flatMap((client) => client.parts);
+  const parts = (): ApplicationPart[] => judgedClients().flatMap((client) => client.parts);
   const from = performance.now();
   const sessionsLost = etcd.sessionsLost;
   const hasCompleted =
@@ -82,7 +82,7 @@ export async function judge(
   const canContinue = hasCompleted && findings.length === findingsDuringEvent;
   const waits =
     failure?.period === undefined
-      ? judgeWaits(parts(), { from, to }, event, isMachineBusy ? BUSY_SLOW_CALL_MS : PROMPT_MS)
+      ? judgeWaits(parts(), { from, to }, event, isMachineBusy ? BUSY_SLOW_CALL_MS : SLOW_CALL_MS)
       : judgeSingleFailure(
           // These clients may be connected to the failed process, and then only their own timeouts decide when they leave it.
           parts().filter((part) => !etcd.parts.includes(part)),
@@ -91,7 +91,7 @@ export async function judge(
           failure.period,
         );
   return {
-    canGoOn: canContinue,
+    canContinue,
     cell: {
       topology: installation.topology,
       event,
@@ -103,7 +103,7 @@ export async function judge(
 }
 
 export function judgeWaits(
-  parts: readonly Part[],
+  parts: readonly ApplicationPart[],
   period: Period,
   event: EventName,
   slowCallMs: number,
@@ -122,19 +122,19 @@ export function judgeWaits(
  * @param fault From the fault until its repair.
  */
 export function judgeSingleFailure(
-  parts: readonly Part[],
+  parts: readonly ApplicationPart[],
   losses: Progress["losses"],
   event: Period,
   fault: Period,
 ): Waits {
   // A call that begins just before the fault or the repair may be held up by it. So each period ends that much earlier.
-  const faultAt = fault.from - PROMPT_MS;
-  const repairAt = fault.to - PROMPT_MS;
+  const faultAt = fault.from - SLOW_CALL_MS;
+  const repairAt = fault.to - SLOW_CALL_MS;
   const before = waitsOf(parts, { from: event.from, to: faultAt }, longestWait);
   const waits = waitsOf(parts, { from: fault.from, to: repairAt }, waitAfterFault);
   const afterRepair = waitsOf(parts, { from: repairAt, to: event.to }, longestWait);
   const busyHint =
-    before[0]!.waitedMs > PROMPT_MS
+    before[0]!.waitedMs > SLOW_CALL_MS
       ? `. Is the machine too busy? Before the fault: ${describeWait(before[0]!)}`
       : "";
   // A lock that is lost before the fault counts too, because the fault would then not test it.
@@ -156,7 +156,7 @@ export function judgeSingleFailure(
  * @returns The longest first.
  */
 function waitsOf(
-  parts: readonly Part[],
+  parts: readonly ApplicationPart[],
   period: Period,
   measure: (calls: readonly Call[], period: Period) => number,
 ): Wait[] {
@@ -227,13 +227,13 @@ async function isRenewable(store: EtcdClient, key: string | undefined): Promise<
 }
 
 export function brokenInvariants(contents: Contents): string[] {
-  const repeated = entriesBelow(contents, KEYS.once).find(([, { version }]) => version > 1);
-  const balance = entriesBelow(contents, KEYS.accounts).reduce(
+  const repeated = entriesWithPrefix(contents, KEYS.once).find(([, { version }]) => version > 1);
+  const balance = entriesWithPrefix(contents, KEYS.accounts).reduce(
     (sum, [, { value }]) => sum + Number(value),
     0,
   );
   const { value, version } = contents.get(KEYS.count)!;
-  const { count } = JSON.parse(value) as Count;
+  const { count } = JSON.parse(value) as LockedCounter;
   return [
     ...(repeated === undefined ? [] : [`once: ${repeated[0]} was written ${repeated[1].version} times`]),
     ...(balance === 0 ? [] : [`transactions: the accounts add up to ${balance}`]),
@@ -244,7 +244,7 @@ export function brokenInvariants(contents: Contents): string[] {
 /** The payload of each job in a queue, which is the key of its result. */
 function queuedJobs(contents: Contents): string[] {
   const payload = new RegExp(`${KEYS.results}\\w+/\\d+`);
-  return entriesBelow(contents, KEYS.queues).flatMap(([, { value }]) => payload.exec(value)?.[0] ?? []);
+  return entriesWithPrefix(contents, KEYS.queues).flatMap(([, { value }]) => payload.exec(value)?.[0] ?? []);
 }
 
 function untilJobsFinish(store: EtcdClient, before: Contents): Promise<unknown> {
@@ -267,7 +267,7 @@ async function checkInformers({ instances }: Application, store: EtcdClient): Pr
 
 function untilWatched({ etcd }: Application, contents: Contents): Promise<unknown> {
   return eventually("the watch to deliver all puts", WAIT, () => {
-    const undelivered = entriesBelow(contents, KEYS.puts).filter(([, { modRevision }]) =>
+    const undelivered = entriesWithPrefix(contents, KEYS.puts).filter(([, { modRevision }]) =>
       etcd.isEventMissing(modRevision),
     );
     checkNone(

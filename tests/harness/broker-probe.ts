@@ -12,7 +12,7 @@ export type Attempt =
   | { readonly operation: "subscribe"; readonly subject: string; readonly queue: string };
 
 /** The queue name that stands for a subscription without a queue group. */
-export const PLAIN = "none";
+export const NO_QUEUE_GROUP = "none";
 
 /** A broker user that tries allowed and forbidden actions, with the plain `nats` package. */
 export class BrokerProbe implements AsyncDisposable {
@@ -54,7 +54,7 @@ export class BrokerProbe implements AsyncDisposable {
       return this.connection.publish(attempt.subject, attempt.payload ?? new Uint8Array(0), reply);
     }
     const { subject, queue } = attempt;
-    this.connection.subscribe(subject, { ...(queue !== PLAIN && { queue }), callback: () => undefined });
+    this.connection.subscribe(subject, { ...(queue !== NO_QUEUE_GROUP && { queue }), callback: () => undefined });
   }
 
   async #watch(): Promise<void> {
@@ -62,7 +62,7 @@ export class BrokerProbe implements AsyncDisposable {
       if (permissionContext === undefined) continue;
       // The type of the package lacks some fields.
       const context: { operation: string; subject: string; queue?: string } = permissionContext;
-      const { operation, queue = PLAIN } = context;
+      const { operation, queue = NO_QUEUE_GROUP } = context;
       // A member's NATS proxy adds this prefix to the subjects that it wants the broker to refuse.
       const subject = context.subject.replace(/^not-your-inbox\./, "");
       this.#denied.add(

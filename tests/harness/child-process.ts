@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 
 /** The result of a program that has ended. */
-export interface Finished {
+export interface ProcessResult {
   /** `null` if a signal ended the program. */
   readonly exitCode: number | null;
   readonly signal: NodeJS.Signals | null;
@@ -26,7 +26,7 @@ export function inheritedEnvironment(): NodeJS.ProcessEnv {
 }
 
 /** Runs a program until it ends. A failing program is a normal result. Only a program that can't be started throws. */
-export function run(program: string, args: readonly string[], options: RunOptions): Promise<Finished> {
+export function run(program: string, args: readonly string[], options: RunOptions): Promise<ProcessResult> {
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, {
       stdio: ["pipe", "pipe", "pipe"],

@@ -71,14 +71,14 @@ export function lieAboutSyncs(dataDir: string): void {
   setFlag(dataDir, fakeSyncsOffset, 1);
 }
 
-/** Starts recording syncs for `syncsDone`. */
+/** Starts recording syncs for `recordedSyncs`. */
 export function startRecordingSyncs(dataDir: string): void {
   rmSync(join(faultsDirectoryOf(dataDir), "syncs"), { force: true });
   setFlag(dataDir, recordSyncsOffset, 1);
 }
 
 /** The syncs since `startRecordingSyncs`, in order, such as `fdatasync raft/000004.log`. */
-export function syncsDone(dataDir: string): string[] {
+export function recordedSyncs(dataDir: string): string[] {
   const path = join(faultsDirectoryOf(dataDir), "syncs");
   return existsSync(path) ? readFileSync(path, "utf8").split("\n").slice(0, -1) : [];
 }
@@ -91,7 +91,7 @@ export function release(dataDir: string): void {
 }
 
 /** The number of calls that failed, were delayed or were falsely reported as done, since the disk was created. */
-export function faultsDone(dataDir: string): number {
+export function injectedFaultCount(dataDir: string): number {
   return withControl(dataDir, (file) => {
     const word = Buffer.alloc(4);
     readSync(file, word, 0, 4, faultCountOffset);

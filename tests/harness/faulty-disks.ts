@@ -25,7 +25,7 @@ export function diskOf(cluster: QuorateCluster, name: string): string {
 }
 
 /**
- * Simulates a simultaneous power loss of some members. They stay down until `cluster.tell("start", name)`.
+ * Simulates a simultaneous power loss of some members. They stay down until `cluster.control("start", name)`.
  *
  * @returns The amount of lost data: bytes and file names.
  */
@@ -39,7 +39,7 @@ export async function cutPower(
     const { pid } = cluster.process(name);
     if (pid !== undefined) freeze(pid);
   }
-  await Promise.all(names.map((name) => cluster.tell("kill", name)));
+  await Promise.all(names.map((name) => cluster.control("kill", name)));
   const lost = names.map((name) => losePower(diskOf(cluster, name), loss));
   return {
     bytes: lost.reduce((sum, { bytes }) => sum + bytes, 0),

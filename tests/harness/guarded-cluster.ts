@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { run } from "./child-process";
 import { eventually } from "./eventually";
-import { KeptProcess } from "./supervised-process";
+import { ManagedProcess } from "./supervised-process";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
 import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
@@ -18,7 +18,7 @@ const WITHIN_MS = 60_000;
  */
 export class GuardedCluster implements AsyncDisposable {
   readonly name = NAME;
-  readonly #processes = new Map<string, KeptProcess>();
+  readonly #processes = new Map<string, ManagedProcess>();
 
   private constructor(
     private readonly directory: TemporaryDirectory,
@@ -50,7 +50,7 @@ export class GuardedCluster implements AsyncDisposable {
     return readFileSync(this.#logPath(name), "utf8");
   }
 
-  process(name: string): KeptProcess {
+  process(name: string): ManagedProcess {
     return this.#processes.get(name)!;
   }
 
@@ -78,7 +78,7 @@ export class GuardedCluster implements AsyncDisposable {
   }
 
   /** @param user The user whose credentials the node gets. */
-  startNode(name: string, memberId: string, flags: readonly string[], user = `node-${name}`): KeptProcess {
+  startNode(name: string, memberId: string, flags: readonly string[], user = `node-${name}`): ManagedProcess {
     return this.#startProcess(name, [
       ...[nodeExecutable, serviceMain("raft-node"), "--name", name, "--member-id", memberId],
       ...["--cluster", NAME, "--cluster-id", "c1", "--data-dir", join(this.directory.path, name)],
@@ -127,8 +127,8 @@ export class GuardedCluster implements AsyncDisposable {
     return ["--nats-url", this.brokerUrl, "--broker-credentials", this.credentials(user)];
   }
 
-  #startProcess(name: string, command: readonly string[]): KeptProcess {
-    const child = new KeptProcess({ command, logPath: this.#logPath(name) });
+  #startProcess(name: string, command: readonly string[]): ManagedProcess {
+    const child = new ManagedProcess({ command, logPath: this.#logPath(name) });
     this.#processes.set(name, child);
     child.start();
     return child;

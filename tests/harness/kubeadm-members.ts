@@ -5,14 +5,14 @@ import { parse } from "yaml";
 import { succeed } from "./child-process";
 import { eventually } from "./eventually";
 import { HttpCaller } from "./http-caller";
-import { KeptProcess } from "./supervised-process";
+import { ManagedProcess } from "./supervised-process";
 import { freePorts } from "./ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "./repository";
 import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
 import { TestAuthority, writePair } from "./test-authority";
 
 export interface KubeadmMember {
-  readonly process: KeptProcess;
+  readonly process: ManagedProcess;
   readonly clientUrl: string;
   readonly probes: HttpCaller;
 }
@@ -66,7 +66,7 @@ export class KubeadmMembers implements AsyncDisposable {
               .replace("/etc/kubernetes/pki/etcd", directory.path),
       );
       const command = [nodeExecutable, serviceMain("quorate"), "member", ...flags];
-      const process = new KeptProcess({ command, logPath: join(directory.path, `${name}.log`) });
+      const process = new ManagedProcess({ command, logPath: join(directory.path, `${name}.log`) });
       process.start();
       return {
         process,

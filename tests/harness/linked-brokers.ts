@@ -2,10 +2,10 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { brokerConfig, type RoutesPlan } from "@quorate/broker";
-import { accepts, findNatsServer } from "@quorate/programs";
+import { acceptsConnections, findNatsServer } from "@quorate/programs";
 
 import { eventually } from "./eventually";
-import { KeptProcess } from "./supervised-process";
+import { ManagedProcess } from "./supervised-process";
 import { freePorts } from "./ports";
 import { TcpLink } from "./tcp-link";
 
@@ -16,7 +16,7 @@ export interface Broker {
   readonly clientPort: number;
   /** The direct address, not through a link. */
   readonly url: string;
-  readonly process: KeptProcess;
+  readonly process: ManagedProcess;
 }
 
 /** The connection between two brokers. */
@@ -72,13 +72,13 @@ export class LinkedBrokers implements AsyncDisposable {
         tls,
       };
       writeFileSync(path, brokerConfig({ name, listenUrl: url, routes: cluster }) + clientTlsText(tls));
-      const process = new KeptProcess({ command: [program, "-c", path], logPath: join(logs, `${name}.log`) });
+      const process = new ManagedProcess({ command: [program, "-c", path], logPath: join(logs, `${name}.log`) });
       process.start();
       brokers.push({ name, clientPort, url, process });
     }
     for (const { name, clientPort } of brokers)
       await eventually(`${name} to listen`, { withinMs: LISTENS_WITHIN_MS }, () =>
-        accepts("127.0.0.1", clientPort, LISTENS_WITHIN_MS),
+        acceptsConnections("127.0.0.1", clientPort, LISTENS_WITHIN_MS),
       );
     return new LinkedBrokers(brokers, routes);
   }

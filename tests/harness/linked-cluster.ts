@@ -4,12 +4,12 @@ import { join } from "node:path";
 
 import { EtcdClient, etcdMethods, type EtcdClientOptions } from "./etcd-client";
 import { eventually } from "./eventually";
-import { KeptProcess } from "./supervised-process";
+import { ManagedProcess } from "./supervised-process";
 import { LinkedBrokers, type BrokerTls, type Route } from "./linked-brokers";
 import { SMALL_BALLAST } from "./member-cluster";
 import { clientTls } from "./certificate-directory";
 import { freePorts } from "./ports";
-import type { ClusterProcess, ProcessVerb, RunningCluster } from "./quorate-cluster";
+import type { ClusterProcess, ProcessCommand, RunningCluster } from "./quorate-cluster";
 import { nodeExecutable, serviceMain } from "./repository";
 import { TcpLink } from "./tcp-link";
 import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";
@@ -45,7 +45,7 @@ export interface BrokerLink {
 }
 
 interface ServiceProcess extends Omit<ClusterProcess, "pid" | "command"> {
-  readonly supervised: KeptProcess;
+  readonly supervised: ManagedProcess;
 }
 
 const NAME = "chaos";
@@ -133,7 +133,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     return match;
   }
 
-  kept(name: string): KeptProcess {
+  supervisorOf(name: string): ManagedProcess {
     const service = this.#services.find((entry) => entry.name === name)?.supervised;
     const supervised = service ?? this.brokers.brokers.find((broker) => broker.name === name)?.process;
     if (supervised === undefined) throw new Error(`The cluster has no process ${name}`);
@@ -157,8 +157,8 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   }
 
   /** Starts, kills, pauses or resumes a process. Unlike `quorate dev`, it does nothing if the command doesn't fit the state of the process. */
-  async tell(verb: ProcessVerb, name: string): Promise<void> {
-    const supervised = this.kept(name);
+  async control(verb: ProcessCommand, name: string): Promise<void> {
+    const supervised = this.supervisorOf(name);
     switch (verb) {
       case "start":
         return supervised.start();
@@ -180,7 +180,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     for (const { link } of [...this.links, ...this.routes]) link.heal();
     for (const link of this.directLinks) link.heal();
     for (const { name } of this.processes) {
-      const supervised = this.kept(name);
+      const supervised = this.supervisorOf(name);
       supervised.resume();
       supervised.start();
     }
@@ -214,7 +214,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
 
   /** Ends the process of a removed member, and deletes its data. */
   async forget(name: string): Promise<void> {
-    await this.kept(name).kill();
+    await this.supervisorOf(name).kill();
     this.#services.splice(
       this.#services.findIndex((entry) => entry.name === name),
       1,
@@ -245,7 +245,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     // From now on, a member without data has lost them and must not vote like a new member.
     for (const [index, { name, memberId }] of this.#initialMembers.entries()) {
       const url = await this.#urlOf(name, index);
-      this.kept(name).replan({ command: this.#nodeCommand(name, memberId, url, this.#initialClusterFlags("existing")) });
+      this.supervisorOf(name).replan({ command: this.#nodeCommand(name, memberId, url, this.#initialClusterFlags("existing")) });
     }
   }
 
@@ -325,7 +325,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     environment: Readonly<Record<string, string>> = {},
   ): void {
     const logPath = join(this.dataDir, "logs", `${description.name}.log`);
-    const supervised = new KeptProcess({ command, logPath, environment });
+    const supervised = new ManagedProcess({ command, logPath, environment });
     this.#services.push({ ...description, supervised });
     supervised.start();
   }
@@ -366,7 +366,7 @@ function brokerLogin(options: LinkedClusterOptions): string[] {
   return tls === undefined ? [] : tlsFlags("broker-", tls);
 }
 
-function pidAndCommand(supervised: KeptProcess): Pick<ClusterProcess, "pid" | "command"> {
+function pidAndCommand(supervised: ManagedProcess): Pick<ClusterProcess, "pid" | "command"> {
   const { pid, command } = supervised;
   return { command, ...(pid === undefined ? {} : { pid }) };
 }

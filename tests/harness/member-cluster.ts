@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { freeze } from "@quorate/testing";
 import { clientTls, memberTlsFlags } from "./certificate-directory";
 import type { AdvertisedHost } from "./advertised-host";
-import { CapturedOutput, inheritedEnvironment, killAndWait, run, type Finished } from "./child-process";
+import { CapturedOutput, inheritedEnvironment, killAndWait, run, type ProcessResult } from "./child-process";
 import { EtcdClient } from "./etcd-client";
 import { eventually } from "./eventually";
 import { freePorts } from "./ports";
@@ -263,7 +263,7 @@ export class MemberCluster implements AsyncDisposable {
   }
 
   /** Runs a member that is expected to end soon by itself. */
-  runToEnd(args: readonly string[], environment: Readonly<Record<string, string>> = {}): Promise<Finished> {
+  runToEnd(args: readonly string[], environment: Readonly<Record<string, string>> = {}): Promise<ProcessResult> {
     return run(nodeExecutable, [this.#program, "member", ...args], {
       timeoutMs: 60_000,
       environment,
@@ -274,13 +274,13 @@ export class MemberCluster implements AsyncDisposable {
   takeover(
     name: string,
     ...commandAndFlags: readonly string[]
-  ): { readonly child: ChildProcess; readonly output: CapturedOutput; readonly ended: Promise<Finished> } {
+  ): { readonly child: ChildProcess; readonly output: CapturedOutput; readonly ended: Promise<ProcessResult> } {
     const [command = "", ...extraFlags] = commandAndFlags;
     const args = [this.#programOf(name), "takeover", command, ...this.planOf(name).flags, ...extraFlags];
     const child = spawn(nodeExecutable, args, { stdio: ["ignore", "pipe", "pipe"] });
     const output = new CapturedOutput(child);
     this.#children.push(child);
-    const ended = new Promise<Finished>((resolve) => {
+    const ended = new Promise<ProcessResult>((resolve) => {
       child.once("close", (exitCode, signal) =>
         resolve({ exitCode, signal, stdout: output.stdout, stderr: output.stderr }),
       );

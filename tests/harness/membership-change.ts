@@ -12,7 +12,7 @@ const ALREADY_APPLIED_ERRORS: Readonly<Record<string, RegExp>> = {
  * @param kind "add", "promote" or "remove".
  * @returns One attempt. It resolves with `true` after such a refusal.
  */
-export function repeatable<T>(kind: string, change: () => Promise<T>): () => Promise<T | true> {
+export function retryableChange<T>(kind: string, change: () => Promise<T>): () => Promise<T | true> {
   let mayHaveApplied = false;
   return () =>
     change().catch((error: unknown) => {

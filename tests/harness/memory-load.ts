@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { connect, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 import { setTimeout as pause } from "node:timers/promises";
-import { framed, MessageReader } from "@quorate/grpc";
+import { frameMessage, MessageReader } from "@quorate/grpc";
 import { etcdserverpb as pb } from "@quorate/protocol";
 
 import { CallError, etcdMethods, type UnaryMethod } from "./etcd-client";
@@ -91,7 +91,7 @@ export class MemoryLoad implements Disposable {
       const stream = this.#open(this.#sessions[index % this.#sessions.length]!, path, {
         "grpc-timeout": `${timeoutMs}m`,
       });
-      return waitForStatus(stream.end(framed(request)), path, () => undefined).then(
+      return waitForStatus(stream.end(frameMessage(request)), path, () => undefined).then(
         () => 0,
         ({ code }: CallError) => code,
       );
@@ -103,7 +103,7 @@ export class MemoryLoad implements Disposable {
   watch(watchers: number, keyBytes: number): Promise<string | undefined> {
     const stream = this.#open(this.#sessions[0]!, "/etcdserverpb.Watch/Watch");
     const create = () =>
-      Buffer.from(framed(pb.WatchRequest.encode({ createRequest: { key: randomBytes(keyBytes) } }).finish()));
+      Buffer.from(frameMessage(pb.WatchRequest.encode({ createRequest: { key: randomBytes(keyBytes) } }).finish()));
     stream.write(Buffer.concat(Array.from({ length: watchers }, create)));
     const reader = new MessageReader("", Infinity);
     let created = 0;
@@ -122,7 +122,7 @@ export class MemoryLoad implements Disposable {
   /** Watches from a revision on. @returns The number of events of each response, until so many have come. */
   readEvents(createRequest: pb.WatchCreateRequest.$Properties, events: number): Promise<number[]> {
     const stream = this.#open(this.#sessions[1]!, "/etcdserverpb.Watch/Watch");
-    stream.write(framed(pb.WatchRequest.encode({ createRequest }).finish()));
+    stream.write(frameMessage(pb.WatchRequest.encode({ createRequest }).finish()));
     const reader = new MessageReader("", Infinity);
     const counts: number[] = [];
     let missing = events;
@@ -144,14 +144,14 @@ export class MemoryLoad implements Disposable {
   async saveSnapshot(): Promise<number> {
     let bytes = 0;
     const stream = this.#open(this.#sessions[0]!, "/etcdserverpb.Maintenance/Snapshot");
-    await waitForStatus(stream.end(framed(new Uint8Array(0))), "Snapshot", ({ length }) => (bytes += length));
+    await waitForStatus(stream.end(frameMessage(new Uint8Array(0))), "Snapshot", ({ length }) => (bytes += length));
     return bytes;
   }
 
   /** Opens connections that each watch a prefix, and read nothing. */
   stallWatchers(prefix: string, connections: number): Promise<void> {
     const createRequest = { key: Buffer.from(prefix), rangeEnd: Buffer.from(`${prefix}~`) };
-    const request = framed(pb.WatchRequest.encode({ createRequest }).finish());
+    const request = frameMessage(pb.WatchRequest.encode({ createRequest }).finish());
     return this.#stall(connections, (session) =>
       this.#open(session, "/etcdserverpb.Watch/Watch").write(request),
     );
@@ -160,7 +160,7 @@ export class MemoryLoad implements Disposable {
   /** Opens connections that each ask for the first keys of a prefix, and don't read the response. */
   stallReaders(prefix: string, limit: number, connections: number): Promise<void> {
     const { path, encode } = etcdMethods.range;
-    const request = framed(encode({ key: keyOf(prefix, 0), rangeEnd: keyOf(prefix, limit) }));
+    const request = frameMessage(encode({ key: keyOf(prefix, 0), rangeEnd: keyOf(prefix, limit) }));
     return this.#stall(connections, (session) => this.#open(session, path).end(request));
   }
 
@@ -178,7 +178,7 @@ export class MemoryLoad implements Disposable {
       const chunks: Buffer[] = [];
       const stream = this.#open(this.#sessions[sessionIndex % this.#sessions.length]!, method.path);
       try {
-        await waitForStatus(stream.end(framed(method.encode(request))), method.path, (chunk) => chunks.push(chunk));
+        await waitForStatus(stream.end(frameMessage(method.encode(request))), method.path, (chunk) => chunks.push(chunk));
         return method.decode(Buffer.concat(chunks).subarray(5));
       } catch (error) {
         const { code, text } = error as CallError;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { succeed } from "./child-process";
 import { EtcdClient } from "./etcd-client";
 import { eventually } from "./eventually";
-import { KeptProcess } from "./supervised-process";
+import { ManagedProcess } from "./supervised-process";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
 import { NATS_SERVER } from "./team-brokers";
@@ -16,7 +16,7 @@ const WAIT = { withinMs: 120_000 };
 /** Raft-nodes that a test starts with `quorate raft-node` and flags of its own, on one broker with the permissions of `broker-config`. */
 export class NamedNodes implements AsyncDisposable {
   readonly client: EtcdClient;
-  readonly #processes = new Map<string, KeptProcess>();
+  readonly #processes = new Map<string, ManagedProcess>();
   #cluster = "";
 
   private constructor(
@@ -70,7 +70,7 @@ export class NamedNodes implements AsyncDisposable {
   /** Starts a raft-node that must refuse. @returns Its log. */
   async refusalOf(name: string, ...flags: readonly string[]): Promise<string> {
     this.start(name, ...flags);
-    await this.until(`${name} to end`, () => this.#processes.get(name)!.ownExits.length > 0);
+    await this.until(`${name} to end`, () => this.#processes.get(name)!.unrequestedExits.length > 0);
     await this.kill(name);
     return this.#logOf(name);
   }
@@ -145,7 +145,7 @@ export class NamedNodes implements AsyncDisposable {
   #run(name: string, command: readonly string[]): void {
     const logPath = this.path(`${name}.log`);
     writeFileSync(logPath, "");
-    const child = new KeptProcess({ command, logPath });
+    const child = new ManagedProcess({ command, logPath });
     this.#processes.set(name, child);
     child.start();
   }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { CreateBucketCommand, HeadBucketCommand, S3Client } from "@aws-sdk/client-s3";
 
 import { eventually } from "./eventually";
-import { KeptProcess } from "./supervised-process";
+import { ManagedProcess } from "./supervised-process";
 import { freePorts } from "./ports";
 import { temporaryDirectory } from "./temporary-directory";
 
@@ -60,7 +60,7 @@ export async function startObjectStorage(server: ObjectStorageProgram): Promise<
   const directory = stack.use(await temporaryDirectory(server.program));
   const ports = await freePorts(server.ports);
   const endpoint = `http://127.0.0.1:${ports[0]}`;
-  const running = new KeptProcess({
+  const running = new ManagedProcess({
     command: [server.program, ...server.arguments(directory.path, ports)],
     logPath: join(directory.path, "log"),
     environment: { ...server.environment, HOME: directory.path, TMPDIR: directory.path },

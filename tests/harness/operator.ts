@@ -7,7 +7,7 @@ import type { ClusterEvent } from "@quorate/inspection";
 import { wireId } from "@quorate/protocol";
 
 import { clientFiles, clientTls } from "./certificate-directory";
-import { run, type Finished } from "./child-process";
+import { run, type ProcessResult } from "./child-process";
 import { authMethods, EtcdClient, etcdMethods } from "./etcd-client";
 import { EtcdWatch } from "./etcd-watch";
 import { eventually } from "./eventually";
@@ -31,7 +31,7 @@ export interface Diagnosis {
   /** The warnings and errors with their advice, one in a line. Those about security are left out. */
   readonly problems: string;
   /** The fault tolerance: how many further members the cluster can lose, if the command reports it. */
-  readonly reserve: number | undefined;
+  readonly faultTolerance: number | undefined;
 }
 
 export interface Write {
@@ -40,7 +40,7 @@ export interface Write {
 }
 
 export const ROOT_LOGIN = "root:secret";
-export const WRITTEN = "written/";
+export const WRITTEN_PREFIX = "written/";
 
 const WAIT = { withinMs: 90_000, everyMs: 100 };
 const CALL_MS = 3000;
@@ -124,7 +124,7 @@ export class Operator implements Disposable {
   /** Writes a new key as soon as this member takes writes. From then on `untilHealthy` requires the key to exist. */
   write(name: string): Promise<Write> {
     return this.until(`${name} to acknowledge a write`, async () => {
-      const key = `${WRITTEN}${(this.#writes += 1)}.`;
+      const key = `${WRITTEN_PREFIX}${(this.#writes += 1)}.`;
       const { header } = await this.client(name).put({ key: Buffer.from(key) }, CALL_MS);
       this.#acknowledged.add(key);
       return { key, revision: Number(header?.revision) };
@@ -139,13 +139,13 @@ export class Operator implements Disposable {
   }
 
   /** Stops requiring these writes, after the product has reported that the cluster lacks them. */
-  giveUp(writes: readonly Write[]): void {
+  acceptLossOf(writes: readonly Write[]): void {
     for (const { key } of writes) this.#acknowledged.delete(key);
   }
 
   /** Lists the keys of `write` with a linearizable read. */
   async list(name: string): Promise<{ readonly clusterId: string; readonly keys: readonly string[] }> {
-    const range = { key: Buffer.from(WRITTEN), rangeEnd: Buffer.from(`${WRITTEN}~`) };
+    const range = { key: Buffer.from(WRITTEN_PREFIX), rangeEnd: Buffer.from(`${WRITTEN_PREFIX}~`) };
     const { header, kvs } = await this.client(name).range(range, CALL_MS);
     return {
       clusterId: `${header?.clusterId}`,
@@ -167,7 +167,7 @@ export class Operator implements Disposable {
   }
 
   /** Moves the leadership to this member. */
-  async lead(name: string): Promise<void> {
+  async moveLeaderTo(name: string): Promise<void> {
     const id = BigInt(`0x${await this.idOf(name)}`);
     await this.until(`${name} to lead`, async () => {
       if (`${(await this.client(name).status(CALL_MS)).leader}` === `${id}`) return true;
@@ -180,7 +180,7 @@ export class Operator implements Disposable {
   }
 
   /** Runs a command of `quorate` at the client address of a member. */
-  quorate(name: string, ...args: readonly string[]): Promise<Finished> {
+  quorate(name: string, ...args: readonly string[]): Promise<ProcessResult> {
     const endpoints = `--endpoints=https://${this.cluster.addressOf(name)}`;
     return run(nodeExecutable, [serviceMain("quorate"), ...args, endpoints, ...this.login], {
       timeoutMs: 60_000,
@@ -205,7 +205,7 @@ export class Operator implements Disposable {
         )
         .map(({ subject, text, remedy }) => `${subject}: ${text}. ${remedy}`)
         .join("\n"),
-      reserve: survivedLosses === undefined ? undefined : Number(survivedLosses),
+      faultTolerance: survivedLosses === undefined ? undefined : Number(survivedLosses),
     };
   }
 
@@ -230,7 +230,7 @@ export class Operator implements Disposable {
     return (await this.#get(name, "/readyz")).resume().statusCode === 200;
   }
 
-  async page(name: string, path: string): Promise<string> {
+  async httpGet(name: string, path: string): Promise<string> {
     return await text(await this.#get(name, path));
   }
 
@@ -271,7 +271,7 @@ export class Operator implements Disposable {
     return this.untilDoctor(
       names[0]!,
       "find full health",
-      ({ exitCode, reserve: faultTolerance }) => exitCode === 0 && faultTolerance === expected,
+      ({ exitCode, faultTolerance }) => exitCode === 0 && faultTolerance === expected,
     );
   }
 

@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { join } from "node:path";
 
-import { CapturedOutput, killAndWait, run, type Finished } from "./child-process";
+import { CapturedOutput, killAndWait, run, type ProcessResult } from "./child-process";
 import type { QuorateCluster } from "./quorate-cluster";
 
 /**
@@ -29,7 +29,7 @@ export class OtherBuild implements AsyncDisposable {
   }
 
   /** Runs a process until it ends by itself. */
-  run(name: string): Promise<Finished> {
+  run(name: string): Promise<ProcessResult> {
     const [program = "", ...args] = this.#command(name);
     return run(program, args, { timeoutMs: 20_000 });
   }

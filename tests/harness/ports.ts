@@ -17,7 +17,7 @@ export async function freePorts(count: number): Promise<number[]> {
     if (tries === BLOCKS.size) throw new Error(`There are no ${count} free ports from ${lowest} on`);
     next += 1;
     const port = lowest + (next % BLOCKS.size);
-    if (await reservations.take("127.0.0.1", port)) ports.push(port);
+    if (await reservations.tryReserve("127.0.0.1", port)) ports.push(port);
   }
   return ports;
 }

@@ -53,7 +53,7 @@ export function compileLibrary(name: string): string {
 }
 
 /** Combines several environments with preloaded libraries. */
-export function unitedEnvironments(
+export function mergeEnvironments(
   environments: readonly Readonly<Record<string, string>>[],
 ): Record<string, string> {
   const libraries = environments.flatMap(({ LD_PRELOAD }) => LD_PRELOAD ?? []);

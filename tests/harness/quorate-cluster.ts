@@ -10,7 +10,7 @@ import {
   type ControlRequest,
   type ControlResponse,
 } from "../../services/quorate/src/dev/control";
-import { isRunning, run, type Finished } from "./child-process";
+import { isRunning, run, type ProcessResult } from "./child-process";
 import { eventually } from "./eventually";
 import { NatsCaller } from "./nats-caller";
 import { freePorts } from "./ports";
@@ -63,7 +63,7 @@ export interface QuorateOptions {
 }
 
 /** What a test can do to a process. `start` restarts a stopped or killed process with its data. */
-export type ProcessVerb = "kill" | "pause" | "resume" | "start";
+export type ProcessCommand = "kill" | "pause" | "resume" | "start";
 
 /** The part of a cluster that tests use, independent of how it was started. */
 export type RunningCluster = Pick<
@@ -76,7 +76,7 @@ export type RunningCluster = Pick<
   | "brokerUrl"
   | "dataDir"
   | "logOf"
-  | "tell"
+  | "control"
   | "untilWritable"
 >;
 
@@ -209,7 +209,7 @@ export class QuorateCluster implements AsyncDisposable {
   }
 
   /** Kills, pauses, resumes or starts a process. After "kill" the process has ended; after "start" it may still be starting. */
-  async tell(verb: ProcessVerb, name: string): Promise<void> {
+  async control(verb: ProcessCommand, name: string): Promise<void> {
     const { pid } = this.process(name);
     const { ok, message } = await this.#requestSupervisor({ command: verb, name });
     if (!ok) throw new Error(`Cannot ${verb} ${name}: ${message}`);
@@ -291,7 +291,7 @@ export class QuorateCluster implements AsyncDisposable {
     if (exitCode !== 0) throw new Error(`quorate ${args.join(" ")} failed (${exitCode})\n${stdout}${stderr}`);
   }
 
-  #attempt(args: readonly string[], timeoutMs: number): Promise<Finished> {
+  #attempt(args: readonly string[], timeoutMs: number): Promise<ProcessResult> {
     return run(nodeExecutable, [this.#program, ...args], {
       timeoutMs,
       environment: this.#environment,

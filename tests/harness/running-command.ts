@@ -6,7 +6,7 @@ import { eventually } from "./eventually";
 const WITHIN_MS = 20_000;
 
 /** A command that runs until it gets a signal, with its output. */
-export class Running implements AsyncDisposable {
+export class RunningCommand implements AsyncDisposable {
   readonly output: CapturedOutput;
 
   constructor(readonly child: ChildProcess) {
@@ -32,7 +32,7 @@ export class Running implements AsyncDisposable {
 }
 
 /** Runs a program in a terminal of its own. All that it prints is in `stdout`. No argument may have a single quote. */
-export function inTerminal(args: readonly string[]): Running {
+export function inTerminal(args: readonly string[]): RunningCommand {
   const line = `exec ${args.map((arg) => `'${arg}'`).join(" ")}`;
-  return new Running(spawn("script", ["-qec", line, "/dev/null"]));
+  return new RunningCommand(spawn("script", ["-qec", line, "/dev/null"]));
 }

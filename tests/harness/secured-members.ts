@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import { run, type Finished } from "./child-process";
+import { run, type ProcessResult } from "./child-process";
 import { MemberCluster, type MemberClusterOptions } from "./member-cluster";
 import { certificatesDirectory, Operator, type OperatedCluster } from "./operator";
 import { nodeExecutable, serviceMain } from "./repository";
@@ -46,7 +46,7 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
   }
 
   /** Starts the initial members, turns users on, and writes a first key. */
-  async found(): Promise<void> {
+  async bootstrap(): Promise<void> {
     this.members.startInitialMembers();
     await this.operator.enableUsers("m1");
     await this.operator.write("m1");
@@ -80,7 +80,7 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
   }
 
   /** Runs `quorate recover --yes` on the machine of a member. */
-  recover(name: string, program = serviceMain("quorate"), ...flags: readonly string[]): Promise<Finished> {
+  recover(name: string, program = serviceMain("quorate"), ...flags: readonly string[]): Promise<ProcessResult> {
     const args = ["recover", "--yes", "--data-dir", this.pathOf(name), ...this.operator.login, ...flags];
     return run(nodeExecutable, [program, ...args], { timeoutMs: 90_000 });
   }

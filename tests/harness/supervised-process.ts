@@ -18,24 +18,24 @@ const FATAL_EXIT_CODES = [73, 74, 77, 78];
 const RESTART_AFTER_MS = 300;
 
 /** A process that is restarted when it ends by itself, as by a service manager. After `kill` it stays down. */
-export class KeptProcess extends SupervisedProcess {
+export class ManagedProcess extends SupervisedProcess {
   /** The exit codes of all times when it ended by itself; `null` for a signal. */
-  readonly ownExits: (number | null)[] = [];
+  readonly unrequestedExits: (number | null)[] = [];
   /** The last exit code, if the process will not be restarted. */
-  lastingExitCode: number | undefined;
+  fatalExitCode: number | undefined;
 
   constructor(private plan: ProcessPlan) {
     super({
       launch: () => {
         const { command, logPath, environment } = this.plan;
-        this.lastingExitCode = undefined;
+        this.fatalExitCode = undefined;
         return { command, env: { ...inheritedEnvironment(), ...environment }, output: logPath };
       },
       exited: ({ code }) => {
-        this.ownExits.push(code);
+        this.unrequestedExits.push(code);
         // A negative code says that the program could not be started.
         if (code === null || (code >= 0 && !FATAL_EXIT_CODES.includes(code))) return RESTART_AFTER_MS;
-        this.lastingExitCode = code;
+        this.fatalExitCode = code;
         return undefined;
       },
     });

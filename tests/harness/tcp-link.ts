@@ -70,7 +70,7 @@ export class TcpLink implements AsyncDisposable {
   async cutPorts(isFrom: (port: number) => Promise<boolean>): Promise<void> {
     this.#isRefusedPort = isFrom;
     for (const connection of [...this.#connections])
-      if (await isFrom(connection.nearPort)) connection.destroy();
+      if (await isFrom(connection.clientPort)) connection.destroy();
   }
 
   /** Closes the connections whose first bytes match `handshake`, also new ones. This cuts off one of several clients that connect here. */
@@ -81,7 +81,7 @@ export class TcpLink implements AsyncDisposable {
 
   /** Closes all connections only on the accepting side. The connecting side doesn't notice. New connections work. */
   halfOpen(): void {
-    for (const connection of this.#connections) connection.abandonNear();
+    for (const connection of this.#connections) connection.abandonClient();
   }
 
   shape(direction: LinkDirection, shape: LinkShape): void {
@@ -130,24 +130,24 @@ export class TcpLink implements AsyncDisposable {
 class Connection {
   /** The first bytes of the side that has connected. */
   firstBytes = "";
-  readonly nearPort: number;
+  readonly clientPort: number;
   readonly #pipes: Record<LinkDirection, Pipe>;
   #isAbandoned = false;
 
   constructor(
-    private readonly near: Socket,
-    private readonly far: Socket,
+    private readonly client: Socket,
+    private readonly upstream: Socket,
     shapes: Record<LinkDirection, LinkShape>,
     onClosed: () => void,
   ) {
-    this.nearPort = near.remotePort ?? 0;
-    for (const socket of [near, far]) socket.setNoDelay(true).on("error", () => undefined);
-    this.#pipes = { forth: new Pipe(near, far, shapes.forth), back: new Pipe(far, near, shapes.back) };
-    near.once("close", () => {
-      if (this.#isAbandoned || far.destroyed) onClosed();
+    this.clientPort = client.remotePort ?? 0;
+    for (const socket of [client, upstream]) socket.setNoDelay(true).on("error", () => undefined);
+    this.#pipes = { forth: new Pipe(client, upstream, shapes.forth), back: new Pipe(upstream, client, shapes.back) };
+    client.once("close", () => {
+      if (this.#isAbandoned || upstream.destroyed) onClosed();
     });
-    far.once("close", () => {
-      if (!this.#isAbandoned && near.destroyed) onClosed();
+    upstream.once("close", () => {
+      if (!this.#isAbandoned && client.destroyed) onClosed();
     });
   }
 
@@ -156,19 +156,19 @@ class Connection {
   }
 
   destroy(): void {
-    this.near.destroy();
-    this.far.destroy();
+    this.client.destroy();
+    this.upstream.destroy();
   }
 
-  abandonNear(): void {
+  abandonClient(): void {
     this.#isAbandoned = true;
     for (const pipe of Object.values(this.#pipes)) pipe.abandon();
-    this.far.destroy();
-    this.near.resume(); // discards the data
+    this.upstream.destroy();
+    this.client.resume(); // discards the data
   }
 
   endAbandoned(): void {
-    if (this.#isAbandoned) this.near.destroy();
+    if (this.#isAbandoned) this.client.destroy();
   }
 }
 

@@ -37,14 +37,14 @@ export function untilLeaderMissed(operator: Operator, member: string): Promise<s
 }
 
 /** Bootstraps the site `west`, and adds the other members as standbys in the `east`. None of them runs with --auto-heal. */
-export async function twoSites(cluster: SecuredMembers, east: readonly string[]): Promise<void> {
+export async function startTwoSites(cluster: SecuredMembers, east: readonly string[]): Promise<void> {
   const { members, operator } = cluster;
   for (const { name, flags, environment } of members.plans)
     members.replan(name, {
       environment,
       flags: [...flags, ...(east.includes(name) ? ["--site=east", "--standby"] : ["--site=west"])],
     });
-  await cluster.found();
+  await cluster.bootstrap();
   for (const [index, name] of east.entries()) {
     await succeed(
       operator,

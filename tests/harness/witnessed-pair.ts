@@ -5,7 +5,7 @@ import type { SecuredMembers } from "./secured-members";
 
 // Helpers for two members whose witness is in a directory.
 
-export const BOTH = ["m1", "m2"] as const;
+export const BOTH_MEMBERS = ["m1", "m2"] as const;
 
 /** The fields of a witness note that tests look at. */
 export interface WitnessNote {
@@ -15,11 +15,11 @@ export interface WitnessNote {
 
 /** Waits until both members have all acknowledged writes, and either may be lost. */
 export async function untilProtected({ operator }: SecuredMembers): Promise<void> {
-  await operator.untilConverged(BOTH);
+  await operator.untilConverged(BOTH_MEMBERS);
   await operator.untilDoctor(
     "m1",
     "find a reserve",
-    ({ exitCode, reserve: faultTolerance }) => exitCode === 0 && faultTolerance === 1,
+    ({ exitCode, faultTolerance }) => exitCode === 0 && faultTolerance === 1,
   );
 }
 
@@ -57,6 +57,6 @@ export async function untilNoted(cluster: SecuredMembers, store: string): Promis
   const { raftIndex } = await operator.until("m1 to tell its status", () => operator.client("m1").status());
   await operator.until(`both members to note entry ${raftIndex}`, async () => {
     const notes = notesOf(join(store, await untilOneObject(cluster, store)));
-    return notes.filter(({ committed }) => committed.index >= Number(raftIndex)).length === BOTH.length;
+    return notes.filter(({ committed }) => committed.index >= Number(raftIndex)).length === BOTH_MEMBERS.length;
   });
 }

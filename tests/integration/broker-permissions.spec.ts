@@ -11,7 +11,7 @@ import {
   SAMPLE_QUEUES,
   SUBJECT_SAMPLES,
 } from "../../libs/wire/testing/subject-samples";
-import { BrokerProbe, PLAIN, describeAttempt, type Attempt } from "../harness/broker-probe";
+import { BrokerProbe, NO_QUEUE_GROUP, describeAttempt, type Attempt } from "../harness/broker-probe";
 import { run, succeed } from "../harness/child-process";
 import { runNscScript } from "../harness/nsc-stand-in";
 import { nodeExecutable, serviceMain } from "../harness/repository";
@@ -90,7 +90,7 @@ describe("a broker with the users of quorate broker-config", () => {
       const isPattern = /[*>]/.test(subject);
       return [
         ...(isPattern ? [] : [[{ operation: "publish", subject }, publish.includes(role)] as const]),
-        ...[PLAIN, ...SAMPLE_QUEUES].map(
+        ...[NO_QUEUE_GROUP, ...SAMPLE_QUEUES].map(
           (queue) => [{ operation: "subscribe", subject, queue }, queues.includes(queue)] as const,
         ),
       ];
@@ -167,14 +167,14 @@ describe("a broker with the users of quorate broker-config", () => {
       attempts.filter(([, isAllowed]) => !isAllowed).map(([attempt]) => describeAttempt(attempt)),
     );
     const inboxes: Attempt[] = ["_INBOX.x.r.0", "quorate.c.inbox.OTHER.x.r.0"].map((subject) => {
-      return { operation: "subscribe", subject, queue: PLAIN };
+      return { operation: "subscribe", subject, queue: NO_QUEUE_GROUP };
     });
     expect(await nobody.denied(inboxes)).toEqual(["subscribe quorate.c.inbox.OTHER.x.r.0 in queue none"]);
   });
 
   async function expectNothingWide(user: BrokerProbe): Promise<void> {
     const wide = WIDE.flatMap((subject): Attempt[] =>
-      [PLAIN, ...SAMPLE_QUEUES].map((queue) => ({ operation: "subscribe", subject, queue })),
+      [NO_QUEUE_GROUP, ...SAMPLE_QUEUES].map((queue) => ({ operation: "subscribe", subject, queue })),
     );
     expect(await user.denied(wide)).toEqual(wide.map(describeAttempt));
   }

@@ -5,7 +5,7 @@ import { connect, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { testCertificate, testKey, TraceCollector } from "@quorate/testing";
 
-import { run, type Finished } from "../harness/child-process";
+import { run, type ProcessResult } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
 import { temporaryDirectory } from "../harness/temporary-directory";
 
@@ -16,7 +16,7 @@ function logging(
   collector: TraceCollector,
   script: string,
   variables: Record<string, string> = {},
-): Promise<Finished> {
+): Promise<ProcessResult> {
   const directory = join(repositoryRoot, "libs/telemetry/dist");
   const program = `
     const logger = require(${JSON.stringify(join(directory, "start-log"))}).startLog({ service: "raft-node", name: "n1", level: "info" }, process.env.DATA_DIR);

@@ -23,7 +23,7 @@ import { useAwsEnvironment } from "../../libs/backup/testing/aws-environment";
 import { PART_BYTES, S3BlobStore } from "../../libs/backup/src/blobs/s3-blob-store";
 import { sampleEnd, sampleHead } from "../../libs/backup/testing/sample-backups";
 import { SampleStream } from "../../libs/backup/testing/sample-stream";
-import { startTroubledProxy } from "../../libs/backup/testing/troubled-proxy";
+import { startFaultyProxy } from "../../libs/backup/testing/troubled-proxy";
 import { findProgram } from "../harness/etcd-server";
 import {
   MINIO,
@@ -68,7 +68,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
   });
 
   it("keeps a whole backup although requests hang, break off and are refused", async () => {
-    await using proxy = await startTroubledProxy(storage.endpoint);
+    await using proxy = await startFaultyProxy(storage.endpoint);
     const address = new URL(`s3://backups/trouble?endpoint=${proxy.url}`);
     const limits = { idleMs: 3000, slowIdleMs: 3000, firstPauseMs: 1 };
     await using store = await S3BlobStore.open(address, limits);
@@ -81,7 +81,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
     let read = 0;
     for await (const each of repository.read(manifests[0]!)) read += chunk.equals(each) ? 1 : 0;
     expect(read).toBe(chunks.length);
-    expect(proxy.seen.size).toBeGreaterThan(4);
+    expect(proxy.faultCounts.size).toBeGreaterThan(4);
   });
 
   it("finds its cluster and the pieces after the merged ones, in MinIO with versioning", async () => {
@@ -99,7 +99,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
     const parts = planMerge((await repository.list()).manifests);
     await mergeBackups(repository, parts, stream.nextIdSuffix());
     for (const part of parts) await repository.remove(part);
-    await repository.tidy();
+    await repository.updateMarkers();
 
     const list = jest.spyOn(store, "list");
     const { manifests } = await new BackupRepository({ cluster: "north", key: undefined }, { store }).list();

@@ -31,8 +31,8 @@ describeWithPreloading(`the ${isPortable ? "portable" : "prebuilt"} RocksDB`, ()
   ])("is loaded by a member in the tests of %s, also after a restart", async (_tests, start) => {
     await using cluster = await start();
     expect(enginesOf(cluster.process("n1").pid!)).toEqual([expected]);
-    await cluster.tell("kill", "n1");
-    await cluster.tell("start", "n1");
+    await cluster.control("kill", "n1");
+    await cluster.control("start", "n1");
     await cluster.untilWritable(40_000);
     expect(enginesOf(cluster.process("n1").pid!)).toEqual([expected]);
   });

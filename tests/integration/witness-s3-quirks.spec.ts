@@ -2,7 +2,7 @@ import { claimObject, openWitnessStore, readNotes, type WitnessStore } from "@qu
 
 import { useAwsEnvironment } from "../../libs/backup/testing/aws-environment";
 import { startMockS3, type MockS3, type S3Quirks } from "../../libs/witness/testing/mock-s3";
-import { describeWitnessStore, NEVER, testAsVoters } from "../../libs/witness/testing/witness-store.contract";
+import { describeWitnessStore, NEVER_ABORTED, testAsVoters } from "../../libs/witness/testing/witness-store.contract";
 import { S3_CREDENTIALS } from "../harness/object-storage";
 
 useAwsEnvironment(S3_CREDENTIALS);
@@ -28,28 +28,28 @@ describe("a witness in a bucket", () => {
   it("remembers that the server wants ETags unquoted", async () => {
     const { server, one } = await start(CEPH);
     for (const name of ["first", "second"]) {
-      await one.create(name, NEVER);
-      expect(await claimObject(one, name, [1n], NEVER)).toEqual({ kind: "claimed", half: [1n] });
+      await one.create(name, NEVER_ABORTED);
+      expect(await claimObject(one, name, [1n], NEVER_ABORTED)).toEqual({ kind: "claimed", half: [1n] });
     }
     expect(server.requestLog.filter((response) => response === "PUT 412")).toHaveLength(1);
   });
 
   it("sends no unquoted ETag after a rightful refusal, because the server might ignore it", async () => {
     const { one, other } = await start({ unquoted: "ignored" });
-    await one.create("object", NEVER);
-    const open = await other.read("object", NEVER);
-    await claimObject(one, "object", [1n], NEVER);
-    expect(await claimObject(other, "object", [2n], NEVER, open)).toMatchObject({ half: [1n] });
+    await one.create("object", NEVER_ABORTED);
+    const open = await other.read("object", NEVER_ABORTED);
+    await claimObject(one, "object", [1n], NEVER_ABORTED);
+    expect(await claimObject(other, "object", [2n], NEVER_ABORTED, open)).toMatchObject({ half: [1n] });
   });
 
   it("makes the requests that the manual counts", async () => {
     const { server, one } = await start({});
-    await one.create("object", NEVER);
-    await one.writeNote("object", 2n, "text", NEVER);
+    await one.create("object", NEVER_ABORTED);
+    await one.writeNote("object", 2n, "text", NEVER_ABORTED);
     server.requestLog.length = 0;
-    await one.writeNote("object", 1n, "text", NEVER);
+    await one.writeNote("object", 1n, "text", NEVER_ABORTED);
     expect(server.requestLog.splice(0)).toEqual(["PUT 200", "GET 200"]);
-    await Promise.all([one.read("object", NEVER), readNotes(one, "object", [1n, 2n], NEVER)]);
+    await Promise.all([one.read("object", NEVER_ABORTED), readNotes(one, "object", [1n, 2n], NEVER_ABORTED)]);
     expect(server.requestLog).toEqual(Array(4).fill("GET 200"));
   });
 
@@ -77,18 +77,18 @@ describe("a witness in a bucket", () => {
     ["429, and wants ETags unquoted", { ...R2, ...CEPH }],
   ])("claims, writes notes and deletes if the server throttles with %s", async (_response, quirks) => {
     const { server, one, other } = await start(quirks);
-    await one.create("object", NEVER);
-    expect(await claimObject(one, "object", [1n], NEVER)).toEqual({ kind: "claimed", half: [1n] });
-    for (const text of ["first", "second"]) await one.writeNote("object", 1n, text, NEVER);
-    expect(await other.readNote("object", 1n, NEVER)).toBe("second");
-    await other.delete("object", NEVER);
+    await one.create("object", NEVER_ABORTED);
+    expect(await claimObject(one, "object", [1n], NEVER_ABORTED)).toEqual({ kind: "claimed", half: [1n] });
+    for (const text of ["first", "second"]) await one.writeNote("object", 1n, text, NEVER_ABORTED);
+    expect(await other.readNote("object", 1n, NEVER_ABORTED)).toBe("second");
+    await other.delete("object", NEVER_ABORTED);
     expect([...server.keys.keys()]).toEqual([]);
   });
 
   it.concurrent("gives up a throttled write at its deadline", async () => {
     const { one } = await start({ writeIntervalMs: Infinity });
-    await one.create("object", NEVER);
-    await one.writeNote("object", 1n, "first", NEVER);
+    await one.create("object", NEVER_ABORTED);
+    await one.writeNote("object", 1n, "first", NEVER_ABORTED);
     await expect(one.writeNote("object", 1n, "second", AbortSignal.timeout(500))).rejects.toThrow();
   });
 });

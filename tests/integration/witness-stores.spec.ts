@@ -2,7 +2,7 @@ import { PutObjectCommand } from "@aws-sdk/client-s3";
 import { openWitnessStore } from "@quorate/witness";
 
 import { useAwsEnvironment } from "../../libs/backup/testing/aws-environment";
-import { describeWitnessStore, NEVER } from "../../libs/witness/testing/witness-store.contract";
+import { describeWitnessStore, NEVER_ABORTED } from "../../libs/witness/testing/witness-store.contract";
 import { findProgram } from "../harness/etcd-server";
 import {
   MINIO,
@@ -42,7 +42,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
   it("takes an object without its marker for missing", async () => {
     await put("unmarked/object.json", '{"format":1,"name":"object"}');
     await using store = await open("unmarked");
-    expect(await store.read("object", NEVER)).toEqual({ kind: "missing" });
+    expect(await store.read("object", NEVER_ABORTED)).toEqual({ kind: "missing" });
   });
 
   it.each([
@@ -56,6 +56,6 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
     await put("contents/object.exists", '{"format":1,"name":"object"}');
     await put("contents/object.json", content);
     await using store = await open("contents");
-    expect(await store.read("object", NEVER)).toMatchObject(expected);
+    expect(await store.read("object", NEVER_ABORTED)).toMatchObject(expected);
   });
 });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { claimObject, openWitnessStore, type WitnessStore } from "@quorate/witness";
 
-import { describeWitnessStore, NEVER, testAsVoters } from "../../libs/witness/testing/witness-store.contract";
+import { describeWitnessStore, NEVER_ABORTED, testAsVoters } from "../../libs/witness/testing/witness-store.contract";
 
 /** Each user's own group has the same number. None of these needs an entry in /etc/passwd. */
 const USERS = [61_001, 61_002] as const;
@@ -70,16 +70,16 @@ async function openAs(uid: number, groups: readonly number[], directory: string)
     it("gives files the directory's permissions and no more, and lets the other user delete them", async () => {
       const directory = newDirectory(mode);
       const [one, other] = await open(directory);
-      await one.create("object", NEVER);
-      await one.writeNote("object", 1n, "text", NEVER);
-      await claimObject(other, "object", [2n], NEVER);
+      await one.create("object", NEVER_ABORTED);
+      await one.writeNote("object", 1n, "text", NEVER_ABORTED);
+      await claimObject(other, "object", [2n], NEVER_ABORTED);
       const made = readdirSync(directory, { recursive: true, encoding: "utf8" })
         .toSorted()
         .map((name) => statSync(join(directory, name)));
       expect(made.map((file) => [file.uid, file.mode & 0o7777])).toEqual(
         [0o777, 0o666, 0o666].map((modeMax) => [USERS[0], mode & modeMax]),
       );
-      await other.delete("object", NEVER);
+      await other.delete("object", NEVER_ABORTED);
       expect(readdirSync(directory)).toEqual([]);
     });
   });
@@ -93,7 +93,7 @@ async function openAs(uid: number, groups: readonly number[], directory: string)
     ]);
     await expect(testAsVoters(owner, other)).rejects.toThrow("EACCES");
     // The owner's own group must not get the rights of the directory's group.
-    await owner.create("object", NEVER);
+    await owner.create("object", NEVER_ABORTED);
     expect(statSync(join(directory, "object")).mode & 0o777).toBe(0o700);
   });
 });

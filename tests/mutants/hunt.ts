@@ -7,7 +7,7 @@ import { MUTATION_VARIABLE, type Mutant, type SpecSuite, type Suite } from "./mu
 import type { SeedReport } from "./run-seeds";
 
 /** Describes the check that caught a mutant in one suite. */
-export interface Catch {
+export interface MutantDetection {
   readonly suite: Suite;
   /** The class and first line of the error, or the name of the spec. */
   readonly check: string;
@@ -24,12 +24,12 @@ const SEED_MS_MAX = 180_000;
 const SPECS_MS_MAX = 600_000;
 
 /** Runs `mutant` in one suite. @returns `undefined`: it survived. */
-export async function hunt(mutant: Mutant, suite: Suite, seeds: number): Promise<Catch | undefined> {
+export async function runMutant(mutant: Mutant, suite: Suite, seeds: number): Promise<MutantDetection | undefined> {
   return suite === "simulation" ? runAgainstSeeds(mutant, seeds) : runAgainstSpecs(mutant, suite);
 }
 
 /** Simulates seeds, from the first one on, until one fails. */
-function runAgainstSeeds(mutant: Mutant, count: number): Promise<Catch | undefined> {
+function runAgainstSeeds(mutant: Mutant, count: number): Promise<MutantDetection | undefined> {
   const child = fork(
     resolve(ROOT, "tests/mutants/run-seeds.ts"),
     [mutant.needsWitness ? "witness" : "usual", String(count)],
@@ -44,7 +44,7 @@ function runAgainstSeeds(mutant: Mutant, count: number): Promise<Catch | undefin
   return new Promise((settle, fail) => {
     let seed: string | undefined;
     let watchdog: NodeJS.Timeout | undefined;
-    const end = (detection: Catch | undefined): void => {
+    const end = (detection: MutantDetection | undefined): void => {
       clearTimeout(watchdog);
       child.kill("SIGKILL");
       settle(detection);
@@ -73,7 +73,7 @@ function runAgainstSeeds(mutant: Mutant, count: number): Promise<Catch | undefin
 }
 
 /** Runs the specs of a suite until one fails. */
-async function runAgainstSpecs(mutant: Mutant, suite: SpecSuite): Promise<Catch | undefined> {
+async function runAgainstSpecs(mutant: Mutant, suite: SpecSuite): Promise<MutantDetection | undefined> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-mutants-"));
   try {
     const report = join(directory, "report.json");

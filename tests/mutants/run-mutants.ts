@@ -2,7 +2,7 @@ import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { hunt, ROOT, type Catch } from "./hunt";
+import { runMutant, ROOT, type MutantDetection } from "./hunt";
 import { MUTANTS } from "./all-mutants";
 import { mutatedSource, MutantError, type Mutant } from "./mutant";
 
@@ -25,9 +25,9 @@ Ends with 1 if a mutant survives, if the simulation does not catch one that it m
 interface MutantResult {
   readonly mutant: Mutant;
   readonly seconds: number;
-  readonly outcome: Catch | "survived" | MutantError;
+  readonly outcome: MutantDetection | "survived" | MutantError;
   /** True if the simulation should have caught the mutant, but did not. */
-  readonly escaped: boolean;
+  readonly wasMissedBySimulation: boolean;
 }
 
 interface Options {
@@ -91,7 +91,7 @@ async function runAll(mutants: readonly Mutant[], options: Options): Promise<voi
       results.push(result);
       console.log(formatResult(result));
       if (failuresFile && !isCaught(result)) appendFileSync(failuresFile, `${formatResult(result)}\n`);
-      if (caughtFile && isCaught(result) && !result.escaped) appendFileSync(caughtFile, `${mutant.name}\n`);
+      if (caughtFile && isCaught(result) && !result.wasMissedBySimulation) appendFileSync(caughtFile, `${mutant.name}\n`);
     }
   };
   await Promise.all(Array.from({ length: jobs }, work));
@@ -99,8 +99,8 @@ async function runAll(mutants: readonly Mutant[], options: Options): Promise<voi
   console.log(`\n${table}`);
   if (markdown !== undefined) await writeFile(markdown, `${table}\n`);
   const caught = results.filter(isCaught);
-  const bySeeds = caught.filter(({ outcome }) => (outcome as Catch).suite === "simulation");
-  const escaped = results.filter((result) => result.escaped);
+  const bySeeds = caught.filter(({ outcome }) => (outcome as MutantDetection).suite === "simulation");
+  const escaped = results.filter((result) => result.wasMissedBySimulation);
   console.log(
     `\n${caught.length} of ${results.length} mutants were caught, ${bySeeds.length} by the simulation.`,
   );
@@ -119,14 +119,14 @@ async function run(mutant: Mutant, { seeds, specsOnly }: Options): Promise<Mutan
     mutant,
     seconds: (performance.now() - begin) / 1000,
     outcome,
-    escaped,
+    wasMissedBySimulation: escaped,
   });
   try {
     mutatedSource(ROOT, mutant);
     const specs = mutant.suites.filter((suite) => suite !== "simulation");
     const isSimulated = specs.length < mutant.suites.length && !(specsOnly && specs.length > 0);
     for (const suite of isSimulated ? (["simulation", ...specs] as const) : specs) {
-      const detection = await hunt(mutant, suite, seeds);
+      const detection = await runMutant(mutant, suite, seeds);
       if (detection !== undefined) return ended(detection, isSimulated && detection.suite !== "simulation");
     }
     return ended("survived", isSimulated);

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import type { AcknowledgedWrite } from "../e2e/support/write-load";
-import { KeptProcess } from "../harness/supervised-process";
+import { ManagedProcess } from "../harness/supervised-process";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import type { BucketProxy } from "./bucket-proxy";
 
@@ -32,7 +32,7 @@ done
 exec "$@"`;
 
 /** An agent that makes a continuous backup to the bucket `backups`. */
-export class BenchAgent extends KeptProcess implements AsyncDisposable {
+export class BenchAgent extends ManagedProcess implements AsyncDisposable {
   readonly #logPath: string;
 
   constructor({ dataDir, endpoint, directory, verifySchedule = "off", limitMib }: AgentPlan) {
@@ -59,7 +59,7 @@ export class BenchAgent extends KeptProcess implements AsyncDisposable {
   /** @throws The agent has exited or logged an error, so its figures don't count. */
   checkHealth(): void {
     const errors = this.logged(/"level":"(error|fatal)"/);
-    if (errors.length > 0 || this.ownExits.length > 0)
+    if (errors.length > 0 || this.unrequestedExits.length > 0)
       throw new Error(
         `The agent has failed:\n${this.logged(/^(?!.*"level":"info")/)
           .slice(-20)

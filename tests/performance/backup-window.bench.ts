@@ -5,7 +5,7 @@ import { backupId, BackupRepository, listClusterNames, openBlobStore, type Manif
 
 import { succeed } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
-import { KeptProcess } from "../harness/supervised-process";
+import { ManagedProcess } from "../harness/supervised-process";
 import { MemberCluster } from "../harness/member-cluster";
 import { peakMemoryMib } from "../harness/process-memory";
 import { nodeExecutable, serviceMain } from "../harness/repository";
@@ -59,7 +59,7 @@ async function main(): Promise<void> {
   for (const days of DAYS) {
     for (; hours < 24 * days; hours += 1) await addHour(repository, real, hours);
     const logPath = join(directory.path, `agent-${days}.log`);
-    const agent = new KeptProcess({
+    const agent = new ManagedProcess({
       command: [nodeExecutable, ...quorate, "backup", "agent", "--data-dir", dataDir, "--target", target],
       logPath,
     });

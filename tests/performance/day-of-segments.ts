@@ -24,7 +24,7 @@ import {
 import type { KeyValueStore } from "@quorate/storage";
 import { encodeSnapshotRows } from "@quorate/wire";
 
-import { ChunkRows, type ChunkRowsOptions } from "../../services/raft-node/src/snapshots/chunk-rows";
+import { ChunkReader, type ChunkReaderOptions } from "../../services/raft-node/src/snapshots/chunk-rows";
 
 const CLUSTER = { cluster: "day", clusterId: 1n, memberId: 1n as MemberId };
 const CHUNK_BYTES = 448 * 1024;
@@ -155,11 +155,11 @@ export class DayOfPieces {
   }
 
   async *#chunks(
-    wanted: Omit<ChunkRowsOptions, "chunkBytesMax">,
+    wanted: Omit<ChunkReaderOptions, "chunkBytesMax">,
     total: { count: number; bytes: number },
   ): AsyncGenerator<Uint8Array> {
     let loading = Promise.withResolvers<void>();
-    using rows = new ChunkRows(
+    using rows = new ChunkReader(
       { ...wanted, chunkBytesMax: CHUNK_BYTES },
       { store: this.state, loaded: () => loading.resolve() },
     );

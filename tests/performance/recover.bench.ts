@@ -19,7 +19,7 @@ async function main(): Promise<void> {
     flags: ["--election-timeout=1000", `--quota-backend-bytes=${2 ** 36}`],
   });
   const { members, operator } = cluster;
-  await cluster.found();
+  await cluster.bootstrap();
   let left = (Number(values.mebibytes) * 2 ** 20) / VALUE_BYTES;
   const fill = async (): Promise<void> => {
     for (; left > 0; left -= 1)

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { listApplications, writeNewCredentials } from "@quorate/broker";
+import { writeSecretList, writeNewCredentials } from "@quorate/broker";
 
 import { MemberCluster, type MemberClusterOptions } from "../harness/member-cluster";
 import { certificatesDirectory } from "../harness/operator";
@@ -42,7 +42,7 @@ export async function startSecuredMembers(
   const certificates = cleanUp.use(await certificatesDirectory()).path;
   const credentialsFile = join(certificates, "client-bench.nkey");
   writeNewCredentials(credentialsFile);
-  listApplications(certificates, ["client-bench"], []);
+  writeSecretList(certificates, ["client-bench"], []);
   const flags = [...(options.flags ?? []), "--nats-clients", certificates];
   const members = await startStackedMembers(cleanUp, { ...options, certificates, flags, natsScheme: "tls" });
   return { ...members, secrets: { certificates, credentialsFile } };

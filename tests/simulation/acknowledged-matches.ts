@@ -39,7 +39,7 @@ export class AcknowledgedMatches {
    * @param restarted Called before the acknowledgements of a restarted sender are forgotten. Its log may have lost these
    *   entries.
    */
-  receives(payload: Uint8Array, removed: readonly MemberId[], restarted: () => void): void {
+  onReceive(payload: Uint8Array, removed: readonly MemberId[], restarted: () => void): void {
     const { clusterId, from, to, incarnation, messages } = decodePeerEnvelope(payload);
     const key = keyOf(clusterId, to, from);
     const at = this.now();
@@ -58,7 +58,7 @@ export class AcknowledgedMatches {
    *
    * @throws {HistoryViolation} It sends entries that the receiver has already acknowledged.
    */
-  publishes(name: string, payload: Uint8Array): void {
+  onPublish(name: string, payload: Uint8Array): void {
     const { clusterId, from, to, messages } = decodePeerEnvelope(payload);
     const last = this.#acknowledgements.get(keyOf(clusterId, from, to));
     if (last === undefined) return;

@@ -24,7 +24,7 @@ class InjectedApplyFailure {
 
   constructor(private readonly isCulprit: (command: Command) => boolean) {}
 
-  on(members: readonly SimulatedMember[]): void {
+  injectInto(members: readonly SimulatedMember[]): void {
     for (const { state } of members) {
       if (state === undefined) continue;
       const make = state.stateMachineOn.bind(state);
@@ -74,8 +74,8 @@ const REQUESTS: readonly (readonly [WriteKind, Uint8Array])[] = [
 async function restartAll(cluster: SmallCluster, planted: InjectedApplyFailure): Promise<void> {
   for (const member of cluster.members) member.crash(true);
   for (const member of cluster.members) member.start();
-  planted.on(cluster.members);
-  await cluster.pass(8000);
+  planted.injectInto(cluster.members);
+  await cluster.advance(8000);
 }
 
 /** @param unanswered Keys whose puts have an unknown outcome. */
@@ -88,7 +88,7 @@ async function expectHealthy(
   const stored = [...(await cluster.keys(prefix))];
   expect(new Set(stored.filter((key) => !unanswered.includes(key)))).toEqual(acknowledged);
   expect(cluster.members.map(({ node }) => node?.status().heldIndex)).toEqual([0, 0, 0]);
-  expect(new Set(cluster.effects).size).toBe(1);
+  expect(new Set(cluster.effectHashes).size).toBe(1);
   expect(cluster.fenced.size).toBe(0);
   expect(await cluster.write(3, utf8("after"))).toBe(3);
 }
@@ -98,18 +98,18 @@ describe("a request that no member can apply", () => {
     "is void, and everybody else's writes go on: %s",
     async (kind, bytes) => {
       const cluster = new SmallCluster(1);
-      await cluster.pass(5000);
+      await cluster.advance(5000);
       expect(await cluster.write(5, utf8("a1"))).toBe(5);
       const planted = new InjectedApplyFailure(
         kind === "put"
           ? (command) => command.kind === "put" && command.request.key.length === KEY.length
           : ofKind(kind),
       );
-      planted.on(cluster.members);
+      planted.injectInto(cluster.members);
       const others = cluster.writeMany("beside/1", 20);
       const culprit = cluster.send({ kind, bytes });
       const beside = cluster.writeMany("beside/2", 20);
-      await cluster.pass(5000);
+      await cluster.advance(5000);
       expect(planted.failures).toBeGreaterThanOrEqual(3);
       expect([others.size, beside.size]).toEqual([20, 20]);
       expect(culprit.outcome).toMatchObject({
@@ -143,21 +143,21 @@ describe("an entry that only some members can apply", () => {
     "stays, and a member that can't apply it gets the state of one that has: %s",
     async (_who, failing) => {
       const cluster = new SmallCluster(1);
-      await cluster.pass(5000);
+      await cluster.advance(5000);
       expect(await cluster.write(5, utf8("a1"))).toBe(5);
       const planted = new InjectedApplyFailure(isCulprit);
       const victims = failing(cluster);
       const isLeading = victims.includes(cluster.leader);
-      planted.on(victims);
+      planted.injectInto(victims);
       cluster.send(put);
       const beside = cluster.writeMany("beside/", 20);
-      await cluster.pass(8000);
+      await cluster.advance(8000);
       expect(planted.failures).toBeGreaterThanOrEqual(victims.length);
       expect((await cluster.keys("culprit")).size).toBe(1);
       // A gateway that asked the failing leader gets no response, so its writes may be there or not.
       if (!isLeading) expect(beside.size).toBe(20);
       const later = cluster.writeMany("beside/later/", 20);
-      await cluster.pass(2000);
+      await cluster.advance(2000);
       expect(later.size).toBe(20);
       const unanswered = Array.from({ length: 20 }, (_none, index) => `beside/${index}`).filter(
         (key) => !beside.has(key),
@@ -171,7 +171,7 @@ describe("an entry that only some members can apply", () => {
 describe("an entry that fails once", () => {
   it("is applied after all, together with the rest of its batch", async () => {
     const cluster = new SmallCluster(1);
-    await cluster.pass(5000);
+    await cluster.advance(5000);
     expect(await cluster.write(5, utf8("a1"))).toBe(5);
     for (const { state } of cluster.members) {
       const machine = state!.stateMachine;
@@ -182,7 +182,7 @@ describe("an entry that fails once", () => {
       };
     }
     const beside = cluster.writeMany("beside/", 20);
-    await cluster.pass(1000);
+    await cluster.advance(1000);
     expect(beside.size).toBe(20);
     await expectHealthy(cluster, beside, "beside/");
   }, 60_000);
@@ -196,13 +196,13 @@ describe("entries that leaders create", () => {
       (command) =>
         isBroken && command.kind === "membership" && command.request.change.kind === "raise-version",
     );
-    planted.on(cluster.members);
-    await cluster.pass(20_000);
+    planted.injectInto(cluster.members);
+    await cluster.advance(20_000);
     expect(planted.failures).toBeGreaterThanOrEqual(3);
     isBroken = false;
-    await cluster.pass(5000);
+    await cluster.advance(5000);
     const beside = cluster.writeMany("beside/", 20);
-    await cluster.pass(5000);
+    await cluster.advance(5000);
     expect(beside.size).toBe(20);
     await expectHealthy(cluster, beside, "beside/");
   }, 60_000);
@@ -215,19 +215,19 @@ describe("entries that leaders create", () => {
       const isBootstrap = (command: Command): boolean =>
         command.kind === "membership" && ["found", "raise-version"].includes(command.request.change.kind);
       const planted = new InjectedApplyFailure((command) => command.kind === kind && !isBootstrap(command));
-      planted.on(cluster.members);
-      await cluster.pass(3000);
+      planted.injectInto(cluster.members);
+      await cluster.advance(3000);
       cluster.send({ kind: "lease-grant", bytes: LeaseGrantRequest.encode({ ID: 7, TTL: 5 }).finish() });
       cluster.send({ kind: "lease-grant", bytes: LeaseGrantRequest.encode({ ID: 8, TTL: 600 }).finish() });
       const other = new InjectedApplyFailure(ofKind("alarm"));
       if (kind === "apply-report") {
-        other.on(cluster.members);
+        other.injectInto(cluster.members);
         cluster.send({ kind: "alarm", bytes: AlarmRequest.encode({ action: 1, alarm: 1 }).finish() });
       }
-      await cluster.pass(80_000);
+      await cluster.advance(80_000);
       expect(planted.failures).toBeGreaterThanOrEqual(3);
       const beside = cluster.writeMany("beside/", 20);
-      await cluster.pass(5000);
+      await cluster.advance(5000);
       expect(beside.size).toBe(20);
       await expectHealthy(cluster, beside, "beside/");
     },
@@ -242,31 +242,31 @@ describe("members that end while they decide about an entry", () => {
     async (seed) => {
       const prng = seededPrng(seed);
       const cluster = new SmallCluster(seed);
-      await cluster.pass(5000);
+      await cluster.advance(5000);
       expect(await cluster.write(5, utf8("a1"))).toBe(5);
       const planted = new InjectedApplyFailure(
         (command) => command.kind === "put" && command.request.key.length === KEY.length,
       );
       const failing = cluster.members.filter(() => randomInteger(prng, 0, 3) > 0);
-      planted.on(failing);
+      planted.injectInto(failing);
       const culprit = cluster.send({
         kind: "put",
         bytes: PutRequest.encode({ key: KEY, value: utf8("v") }).finish(),
       });
       const acknowledged = [cluster.writeMany("beside/1", 10)];
       for (let round = 0; round < 6; round += 1) {
-        await cluster.pass(50 * randomInteger(prng, 0, 12));
+        await cluster.advance(50 * randomInteger(prng, 0, 12));
         const member = cluster.members[randomInteger(prng, 0, 2)]!;
         member.crash(randomInteger(prng, 0, 1) === 1);
-        await cluster.pass(50 * randomInteger(prng, 0, 30));
+        await cluster.advance(50 * randomInteger(prng, 0, 30));
         member.start();
-        if (failing.includes(member) && randomInteger(prng, 0, 3) > 0) planted.on([member]);
+        if (failing.includes(member) && randomInteger(prng, 0, 3) > 0) planted.injectInto([member]);
         acknowledged.push(cluster.writeMany(`beside/${round + 2}-`, 5));
       }
-      await cluster.pass(15_000);
+      await cluster.advance(15_000);
       expect(cluster.members.map(({ node }) => node?.status().heldIndex)).toEqual([0, 0, 0]);
       expect(cluster.fenced.size).toBe(0);
-      expect(new Set(cluster.effects).size).toBe(1);
+      expect(new Set(cluster.effectHashes).size).toBe(1);
       const keys = await cluster.keys("beside/");
       for (const written of acknowledged) for (const key of written) expect(keys).toContain(key);
       if (culprit.outcome?.kind === "ok") expect((await cluster.keys("culprit")).size).toBe(1);

@@ -47,7 +47,7 @@ export class BuildChoice {
   }
 
   /** Records that the older build has refused to start because it is too old. */
-  refused(): void {
+  onRefused(): void {
     this.#refusals += 1;
     this.upgrade();
   }

@@ -59,7 +59,7 @@ export class ClusterObserver {
   }
 
   /** Checks Election Safety: each term has at most one leader. */
-  leaders(members: readonly SimulatedMember[]): void {
+  checkLeaders(members: readonly SimulatedMember[]): void {
     for (const member of members) {
       const status = member.node?.status();
       if (status === undefined || status.leader !== member.id) continue;
@@ -68,10 +68,10 @@ export class ClusterObserver {
         throw new HistoryViolation(`two leaders in term ${status.term}`);
       if (knownLeader === undefined) {
         this.leadersSeenAt.push(this.now());
-        this.commits.leads(member, status.term);
+        this.commits.checkNewLeader(member, status.term);
       }
       this.#leaders.set(status.term, member.id);
-      this.quorums.leads(member, status.term);
+      this.quorums.checkLeader(member, status.term);
     }
   }
 
@@ -87,7 +87,7 @@ export class ClusterObserver {
   ): void {
     const { name } = member;
     const { index, revision, compactRevision, effectHash } = position;
-    this.commits.applied(member, index);
+    this.commits.onApplied(member, index);
     if (revision > this.#revision) {
       const added = [...events((this.#revision + 1) as Revision)];
       if (member.isFull && added.some(({ kind, kv }) => kind === "put" && !this.isInMargin(decodeUtf8(kv.key))))

@@ -34,7 +34,7 @@ export class CommitChecker {
   }
 
   /** Records that `member` has applied everything up to `index`. */
-  applied(member: CheckedMember, index: number): void {
+  onApplied(member: CheckedMember, index: number): void {
     if (index <= this.#appliedIndex) return;
     this.#appliedIndex = index;
     this.#recordConfiguration(member);
@@ -45,7 +45,7 @@ export class CommitChecker {
    *
    * @throws {HistoryViolation}
    */
-  committed(member: CheckedMember, entry: EntryId): void {
+  onCommitted(member: CheckedMember, entry: EntryId): void {
     if (entry.index <= this.#newest.index) return;
     this.#newest = entry;
     const what = `${member.name} commits entry ${entry.index}`;
@@ -69,7 +69,7 @@ export class CommitChecker {
   }
 
   /** Checks Leader Completeness (thesis §3.6.3) when `member` starts to lead `term`. @throws {HistoryViolation} */
-  leads(member: CheckedMember, term: number): void {
+  checkNewLeader(member: CheckedMember, term: number): void {
     if (member.isRepairing)
       throw new HistoryViolation(`${member.name} leads although its log has lost entries`);
     if (this.#newest.term < term && !member.hasEntry(this.#newest))
@@ -86,7 +86,7 @@ export class CommitChecker {
 
   /**
    * A candidate must have a log at least as complete as that of each member that votes for it, including entries that
-   * the voter has lost. A voter in repair may overlook those, but then votes unsure. `leads` checks how that was counted.
+   * the voter has lost. A voter in repair may overlook those, but then votes unsure. `checkNewLeader` checks how that was counted.
    *
    * @returns True if the vote must be unsure.
    */
@@ -105,7 +105,7 @@ export class CommitChecker {
   }
 
   #recordConfiguration(member: CheckedMember): void {
-    const { founded, configuration } = member.state!.stateMachine.membership;
+    const { isBootstrapped: founded, configuration } = member.state!.stateMachine.membership;
     const [newest] = this.#configurations;
     if (!founded || formatConfiguration(configuration) === formatConfiguration(newest!)) return;
     this.#configurations = [configuration, ...this.#configurations].slice(0, CONFIGURATIONS_KEPT);

@@ -28,7 +28,7 @@ export class CommitIndexChecker {
     this.#confirmedTo = Math.max(start.decision.hardState.commit, start.log.start.compacted.index);
   }
 
-  receives({ subject, payload }: InboundMessage): void {
+  onReceive({ subject, payload }: InboundMessage): void {
     if (!subject.includes(".raft.")) return;
     const { clusterId, messages } = decodePeerEnvelope(payload);
     // Ignores messages of foreign clusters, as the member does.

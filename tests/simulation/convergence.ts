@@ -5,21 +5,21 @@ import {
   type Revision,
   type StoredVersion,
   UnreadValue,
-  valueBefore,
+  retainedLargeValue,
   VersionRows,
 } from "@quorate/mvcc";
 import { STATE_COLUMNS } from "@quorate/state-machine";
 import type { NodeStatus } from "@quorate/wire";
 import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 import { HistoryViolation } from "../consistency/checkers/violation";
-import { expectExactUse } from "./quota-setter";
+import { expectExactQuotaUsage } from "./quota-setter";
 import type { SimulatedMember } from "./simulated-member";
 
 /**
  * True if all members in the leader's configuration have applied as much as the leader, with the newest cluster
  * version.
  */
-export function areLevel(all: readonly SimulatedMember[]): boolean {
+export function haveConverged(all: readonly SimulatedMember[]): boolean {
   const status = findLeader(all)?.node?.status();
   const members = currentMembers(all);
   const isCaughtUp = ({ appliedIndex, clusterVersion }: NodeStatus): boolean =>
@@ -52,7 +52,7 @@ export function expectAgreement(all: readonly SimulatedMember[], revisions: read
       throw new HistoryViolation(`members differ at revision ${revision}: ${hashes.join(" ")}`);
   }
   for (const member of members) expectSettled(member);
-  for (const member of members) expectExactUse(member);
+  for (const member of members) expectExactQuotaUsage(member);
 }
 
 /** Checks that no unneeded rows are left, and that the reported size is correct. */
@@ -132,7 +132,7 @@ function unneededValues({ store, stateMachine }: AppliedState): number {
   let count = 0;
   using events = store.scan("event", new Uint8Array(0), undefined);
   for (let row = events.next(); row !== undefined; row = events.next())
-    if (valueBefore(row.key, row.value, compactRevision) !== undefined && !needed.has(bytesToHex(row.key)))
+    if (retainedLargeValue(row.key, row.value, compactRevision) !== undefined && !needed.has(bytesToHex(row.key)))
       count += 1;
   return count;
 }

@@ -14,7 +14,7 @@ describe("a simulated member with a state that its log does not explain", () => 
       const cluster = new SmallCluster(seed);
       expect(await cluster.write(20, KEY)).toBe(20);
       const victim = role === "leader" ? cluster.leader : cluster.followers[0]!;
-      victim.plant("latest", KEY, undefined); // the next put then creates the key on this member only
+      victim.corruptRow("latest", KEY, undefined); // the next put then creates the key on this member only
       expect(await cluster.write(10, KEY)).toBeGreaterThanOrEqual(role === "leader" ? 5 : 10);
 
       expect([...cluster.fenced]).toEqual([[victim, expect.stringMatching(/effect hashes are not equal/)]]);
@@ -24,9 +24,9 @@ describe("a simulated member with a state that its log does not explain", () => 
 
       victim.crash(false, true); // as the recovery does: its state is removed
       victim.start();
-      await cluster.pass(5000);
+      await cluster.advance(5000);
       expect(cluster.alarms).toEqual([[], [], []]);
-      expect(new Set(cluster.effects).size).toBe(1);
+      expect(new Set(cluster.effectHashes).size).toBe(1);
       expect(cluster.fenced.size).toBe(1);
     },
     60_000,
@@ -40,9 +40,9 @@ describe("a simulated member with a state that its log does not explain", () => 
       expect(await cluster.write(3, other)).toBe(3);
       expect(await cluster.write(2, KEY)).toBe(2);
       const [victim] = cluster.followers as [SimulatedMember];
-      victim.plant("latest", other, undefined);
+      victim.corruptRow("latest", other, undefined);
       expect(await cluster.write(3, KEY)).toBe(3);
-      await cluster.pass(6000);
+      await cluster.advance(6000);
       expect([...cluster.fenced]).toEqual([[victim, expect.stringMatching(/key-values differ/)]]);
       expect(cluster.alarms).toEqual([[victim.id], [victim.id]]);
     },
@@ -53,12 +53,12 @@ describe("a simulated member with a state that its log does not explain", () => 
     const cluster = new SmallCluster(1, { initialCorruptCheck: true });
     expect(await cluster.write(5, KEY)).toBe(5);
     const [victim, sound] = cluster.followers as [SimulatedMember, SimulatedMember];
-    victim.plant("latest", KEY, undefined);
+    victim.corruptRow("latest", KEY, undefined);
     for (const member of [victim, sound]) {
       member.crash(false);
       member.start();
     }
-    await cluster.pass(25_000);
+    await cluster.advance(25_000);
     expect([...cluster.fenced.keys()]).toEqual([victim]);
     expect(cluster.alarms).toEqual([[victim.id], [victim.id]]);
     expect(await cluster.write(3, KEY)).toBe(3);
@@ -76,18 +76,18 @@ describe("a simulated member with a state that its log does not explain", () => 
           access: { open: async () => store, randomName: () => `${(names += 1)}` },
         },
       });
-      await cluster.pass(10_000);
+      await cluster.advance(10_000);
       expect(cluster.leader.node!.witness.status?.state).toBe("open");
       expect(await cluster.write(5, KEY)).toBe(5);
       const [leader, follower] = [cluster.leader, cluster.followers[0]!];
-      (role === "leader" ? leader : follower).plant("latest", KEY, undefined);
+      (role === "leader" ? leader : follower).corruptRow("latest", KEY, undefined);
       await cluster.write(1, KEY);
-      await cluster.pass(5000);
+      await cluster.advance(5000);
       expect(cluster.alarms).toEqual([[0n], [0n]]);
       expect(await cluster.write(2, KEY)).toBe(0);
       // A claim makes the leader a quorum, but doesn't make it right.
       follower.crash(false);
-      await cluster.pass(15_000);
+      await cluster.advance(15_000);
       expect(leader.node!.witness.status?.state).toBe("claimed");
       expect(await cluster.write(2, KEY)).toBe(0);
       expect(cluster.fenced.size).toBe(0);
@@ -99,14 +99,14 @@ describe("a simulated member with a state that its log does not explain", () => 
     expect(await cluster.write(5, KEY)).toBe(5);
     const [victim, away] = cluster.followers as [SimulatedMember, SimulatedMember];
     away.crash(false);
-    victim.plant("latest", KEY, undefined);
+    victim.corruptRow("latest", KEY, undefined);
     await cluster.write(1, KEY);
-    await cluster.pass(5000);
+    await cluster.advance(5000);
     expect(cluster.fenced.size).toBe(0);
     expect(cluster.alarms).toEqual([[0n], [0n]]);
     expect(await cluster.write(2, KEY)).toBe(0);
     away.start();
-    await cluster.pass(8000);
+    await cluster.advance(8000);
     expect([...cluster.fenced.keys()]).toEqual([victim]);
     expect(cluster.alarms).toEqual([[victim.id], [victim.id]]);
     expect(await cluster.write(5, KEY)).toBe(5);

@@ -7,7 +7,7 @@ export class CrashPoint {
   #trigger: { readonly boundary: Boundary; skip: number; readonly powerLoss: boolean } | undefined;
 
   /** The process will end when it passes `boundary`, after passing it `skip` times before. */
-  set(boundary: Boundary, skip: number, powerLoss: boolean): void {
+  arm(boundary: Boundary, skip: number, powerLoss: boolean): void {
     this.#trigger = { boundary, skip, powerLoss };
   }
 

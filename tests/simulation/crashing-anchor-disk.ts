@@ -30,7 +30,7 @@ export class CrashingAnchorDisk extends MemoryAnchorDisk {
     if (length === 0) return false;
     const middle = ((slot + 0.5) * length) / 2;
     this.flip(middle);
-    if (SlottedAnchor.open(this).found !== undefined) return true;
+    if (SlottedAnchor.open(this).recordAtOpen !== undefined) return true;
     this.flip(middle);
     return false;
   }

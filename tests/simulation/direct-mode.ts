@@ -1,7 +1,7 @@
 import { randomPick } from "@quorate/base";
 import type { MemoryNetworkOptions } from "../../libs/transport/testing/memory-network";
 import type { NetworkFaults } from "../../libs/transport/testing/network-faults";
-import { hasOneReceiver, isReplySubject } from "@quorate/wire";
+import { hasOneReceiver, isAllowedReplySubject } from "@quorate/wire";
 import { randomStream } from "./streams";
 
 /** Whether the processes of a run have direct connections, and whether these break all the time. */
@@ -16,7 +16,7 @@ export function randomDirectMode(seed: number): DirectMode {
 }
 
 export function directOptions(mode: DirectMode): Pick<MemoryNetworkOptions, "direct"> {
-  return mode === "off" ? {} : { direct: { hasOneReceiver, acceptsReply: isReplySubject } };
+  return mode === "off" ? {} : { direct: { hasOneReceiver, acceptsReply: isAllowedReplySubject } };
 }
 
 /** Returns the fault that breaks direct links. Like other faults, it ends when the network heals. */

@@ -4,10 +4,10 @@ import { randomStream } from "./streams";
 const OPTIONS = {
   endMs: 12_000,
   losesLogs: true,
-  operated: true,
+  hasOperator: true,
   mixesBuilds: true,
   compacts: true,
-  keepsLittle: true,
+  hasShortLogs: true,
   voters: 3,
   callers: ["client 0"],
 };
@@ -33,7 +33,7 @@ describe("a drawn schedule", () => {
 
   it("has the same faults with and without an operator", () => {
     const faults = (hasOperator: boolean) =>
-      generateSchedule(7, { ...OPTIONS, operated: hasOperator }).filter(({ kind }) =>
+      generateSchedule(7, { ...OPTIONS, hasOperator }).filter(({ kind }) =>
         RANDOM_FAULT_KINDS.some((randomKind) => randomKind === kind),
       );
     expect(faults(true)).toEqual(faults(false));

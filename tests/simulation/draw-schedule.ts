@@ -19,10 +19,10 @@ export interface ScheduleOptions {
   /** True if disks may lose the end of a log although it was synced. */
   readonly losesLogs: boolean;
   /** True if an operator changes the membership. */
-  readonly operated: boolean;
+  readonly hasOperator: boolean;
   readonly mixesBuilds: boolean;
   readonly compacts: boolean;
-  readonly keepsLittle: boolean;
+  readonly hasShortLogs: boolean;
   readonly hasWitness?: boolean;
   readonly voters: number;
   /** The names of all clients and watch clients. */
@@ -149,7 +149,7 @@ function generateFault(prng: Prng, kind: RandomFaultKind, atMs: number, options:
 }
 
 function generateOperations(prng: Prng, options: ScheduleOptions): ScheduleItem[] {
-  const { endMs, operated, mixesBuilds, compacts, callers } = options;
+  const { endMs, hasOperator: operated, mixesBuilds, compacts, callers } = options;
   const items: ScheduleItem[] = callers.map((caller) => ({ atMs: 0, forMs: 0, kind: "join", caller }));
   const addRepeatedly = (minMs: number, maxMs: number, fault: () => Fault): void => {
     for (

@@ -99,7 +99,7 @@ export class DurabilityChecker {
    *
    * @throws {HistoryViolation}
    */
-  begins({ hardState, promised }: StartDecision): void {
+  onStart({ hardState, repairTarget: promised }: StartDecision): void {
     const { term, vote } = hardState;
     this.#expectOneVote(hardState, this.#revealed);
     if (term < this.#revealed.term) this.#violated(`has forgotten term ${this.#revealed.term}`);
@@ -181,7 +181,7 @@ export class DurabilityChecker {
    *
    * @throws {HistoryViolation}
    */
-  publishes(subject: string, payload: Uint8Array): void {
+  onPublish(subject: string, payload: Uint8Array): void {
     const mayRevealUndurable = this.#outstanding.length > 0 || this.#hasNewTerm || this.#isRepairing;
     const mayBeBehind = (this.#changes.at(-2) ?? 0) > this.#applied;
     if (!(mayRevealUndurable || mayBeBehind) || !subject.includes(".raft.")) return;

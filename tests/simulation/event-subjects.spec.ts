@@ -35,24 +35,24 @@ describe("the fan-out that publishes event subjects", () => {
       },
     );
     await fanout.start();
-    await cluster.pass(FIRST_WRITES_MS);
+    await cluster.advance(FIRST_WRITES_MS);
     const written: ReadonlySet<string>[] = [];
     const write = async (prefix: string): Promise<void> => {
       written.push(cluster.writeMany(prefix, 5));
-      await cluster.pass(1500);
+      await cluster.advance(1500);
     };
     const missing = (): string[] =>
       written.flatMap((keys) => [...keys]).filter((key) => !published.has(subjects.event("put", utf8(key))!));
 
     await write("before/");
-    await cluster.pass(4000);
+    await cluster.advance(4000);
     expect(missing()).toEqual([]);
     network.disconnect("fanout");
     await write("meanwhile/");
     expect(missing()).toHaveLength(5);
     network.reconnect("fanout");
     await write("after/");
-    await cluster.pass(3000);
+    await cluster.advance(3000);
     expect(written.map(({ size }) => size)).toEqual([5, 5, 5]);
     expect(missing()).toEqual([]);
     await fanout.stop();

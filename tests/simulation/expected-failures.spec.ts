@@ -3,7 +3,7 @@
 //
 // This file is not in `lifecycle/`, because mutants run the specs there. A seed that only fails differently would seem to catch a mutant.
 import type { Topology } from "./lifecycle/chronicle";
-import { runLife } from "./lifecycle/run-life";
+import { runLifecycleSeed } from "./lifecycle/run-life";
 import { Violation } from "./lifecycle/violation";
 
 interface ExpectedFailure {
@@ -36,6 +36,6 @@ const LIFECYCLE: readonly ExpectedFailure[] = [
 
 describe("the lifecycle simulation", () => {
   it.each(LIFECYCLE)("still fails seed $seed ($topology): $cause", async ({ seed, topology, message }) => {
-    await expect(runLife(seed, undefined, topology)).rejects.toEqual(new Violation(message));
+    await expect(runLifecycleSeed(seed, undefined, topology)).rejects.toEqual(new Violation(message));
   });
 });

@@ -84,11 +84,11 @@ describe("a new cluster from the leader of a lost one", () => {
       const reader = clientOf(9, NEW.name);
       const stranger = clientOf(8, FORMER.name);
       for (const client of [reader, stranger])
-        client.final({ kind: "put", key: "whose", value: "" }, () => undefined);
+        client.finalCall({ kind: "put", key: "whose", value: "" }, () => undefined);
       time.advance(2000);
       const read = (key: string): readonly Version[] => {
         let kvs: readonly Version[] | undefined;
-        reader.final({ kind: "range", key }, ({ outcome }) => {
+        reader.finalCall({ kind: "range", key }, ({ outcome }) => {
           if (outcome.kind === "ok" && outcome.result.kind === "range") ({ kvs } = outcome.result);
         });
         time.advance(500);

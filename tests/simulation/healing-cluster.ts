@@ -9,7 +9,7 @@ import type { Placement } from "../../services/raft-node/src/sites/placements";
 import { HistoryViolation } from "../consistency/checkers/violation";
 import { ClusterObserver } from "./cluster-observer";
 import { CommitChecker } from "./commit-checker";
-import { areLevel, expectAgreement } from "./convergence";
+import { haveConverged, expectAgreement } from "./convergence";
 import { HealingHost } from "./healing-host";
 import { QuorumChecker } from "./quorum-checker";
 import { SimulatedGateway } from "./simulated-gateway";
@@ -127,13 +127,13 @@ export class HealingCluster {
     return host;
   }
 
-  async pass(durationMs: number): Promise<void> {
+  async advance(durationMs: number): Promise<void> {
     for (let passed = 0; passed < durationMs; passed += STEP_MS) {
       for (const host of this.hosts) host.step();
       if (this.#isWriting && this.time.now() % WRITE_EVERY_MS === 0) this.#write(`key${this.time.now()}`);
       this.time.advance(STEP_MS);
       await new Promise<void>((resolve) => setImmediate(resolve));
-      this.#observer.leaders(this.#members);
+      this.#observer.checkLeaders(this.#members);
     }
   }
 
@@ -151,7 +151,7 @@ export class HealingCluster {
         ];
         throw new HistoryViolation(`not within a minute: ${what}. ${reasons.filter(Boolean).join("; ")}`);
       }
-      await this.pass(STEP_MS);
+      await this.advance(STEP_MS);
     }
   }
 
@@ -162,8 +162,8 @@ export class HealingCluster {
   /** Ends the writes, and checks that all members are equal and have every acknowledged key. @throws {HistoryViolation} */
   async expectNothingLost(): Promise<void> {
     this.#isWriting = false;
-    await this.pass(3000);
-    await this.until("equal members", () => areLevel(this.#members));
+    await this.advance(3000);
+    await this.until("equal members", () => haveConverged(this.#members));
     expectAgreement(this.#members, [this.#observer.revision]);
     const missing = new Set(this.#acknowledged);
     const bytes = etcdserverpb.RangeRequest.encode({ key: utf8("key"), rangeEnd: utf8("kez") }).finish();
@@ -172,7 +172,7 @@ export class HealingCluster {
       for (const { key } of etcdserverpb.RangeResponse.decode(outcome.bytes).kvs)
         missing.delete(decodeUtf8(key!));
     });
-    await this.pass(3000);
+    await this.advance(3000);
     if (this.#acknowledged.size === 0 || missing.size > 0)
       throw new HistoryViolation(`${missing.size} of ${this.#acknowledged.size} acknowledged keys are lost`);
   }
@@ -230,7 +230,7 @@ export class HealingCluster {
         logKeepBytesMax: 1024 * 1024,
         snapshotChunkBytes: 20_000,
         quota: { quotaBytes: Infinity, alarmClearing: "auto" },
-        healing: { spareAfterMs: SPARE_AFTER_MS, perHourMax },
+        healing: { spareAfterMs: SPARE_AFTER_MS, replacementsPerHourMax: perHourMax },
         ...(this.options.placementOf && { placement: this.options.placementOf(name) }),
         ...(witness !== undefined && { witness: { address: witness, access: this.witness.accessOf(name) } }),
       },
@@ -243,8 +243,8 @@ export class HealingCluster {
         },
         voted: (...args) => this.#commits.votes(...args),
         committed: (...args) => {
-          this.#commits.committed(...args);
-          this.#quorums.committed(...args);
+          this.#commits.onCommitted(...args);
+          this.#quorums.onCommitted(...args);
         },
         quorums: this.#quorums,
         spaceAlarm: () => undefined,
@@ -258,7 +258,7 @@ export class HealingCluster {
   }
 
   #applied(index: number, membership: Membership): void {
-    if (!membership.founded) return;
+    if (!membership.isBootstrapped) return;
     const voters = membership.configuration.incoming.length;
     if (voters < this.options.voters || voters > this.size)
       throw new HistoryViolation(`the cluster has ${voters} voters at index ${index}`);

@@ -1,4 +1,4 @@
-import type { Verdict, RequestedRole } from "@quorate/lifecycle";
+import type { AdmissionVerdict, RequestedRole } from "@quorate/lifecycle";
 import { pause, type VirtualTime } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
@@ -27,7 +27,7 @@ const RETRY_MS = 200;
 /** A machine that runs a member with --auto-heal. It imitates the start, so that real Raft nodes heal. `lifecycle/` runs the real start. */
 export class HealingHost {
   /** The leader's last response. */
-  verdict: Verdict | undefined;
+  verdict: AdmissionVerdict | undefined;
   #process: object | undefined;
   #isRequestingAdmission = false;
 

@@ -41,13 +41,13 @@ async function injectFaults(cluster: HealingCluster, healing: HealingHost): Prom
       wait > 0 && !(isAfterHealingStep && cluster.membership !== membership);
       wait -= 1
     )
-      await cluster.pass(50);
+      await cluster.advance(50);
     const victim = [healing, cluster.leader ?? any(), any()][randomInteger(prng, 0, 2)]!;
     const fault = randomInteger(prng, 0, 2);
     if (fault === 0) for (const other of hosts) network.faults.cut(victim.name, other.name);
     else if (fault === 1) network.faults.cutOneWay(victim.name, any().name);
     else victim.crash();
-    await cluster.pass(randomInteger(prng, 0, 1) === 0 ? 100 : randomInteger(prng, 500, 2 * SPARE_AFTER_MS));
+    await cluster.advance(randomInteger(prng, 0, 1) === 0 ? 100 : randomInteger(prng, 500, 2 * SPARE_AFTER_MS));
     network.faults.clear();
     victim.start();
   }
@@ -86,7 +86,7 @@ describe("a simulated cluster that heals", () => {
     const [{ name }] = followers(cluster) as [HealingHost];
     cluster.network.faults.cut(cluster.leader!.name, name);
     const twin = cluster.addHost(name, "return", "twin");
-    await cluster.pass(2 * SPARE_AFTER_MS);
+    await cluster.advance(2 * SPARE_AFTER_MS);
 
     expect(twin.verdict).toEqual({ kind: "wait", why: expect.stringContaining("still answers") as string });
     expect(cluster.membership).toStrictEqual(before);
@@ -98,7 +98,7 @@ describe("a simulated cluster that heals", () => {
     await cluster.healed();
     const unresponsive = cluster.leader!;
     unresponsive.crash();
-    await cluster.pass(SPARE_AFTER_MS);
+    await cluster.advance(SPARE_AFTER_MS);
     expect(cluster.voters).not.toContain(spare);
     await cluster.until("the spare votes", () => cluster.voters.includes(spare));
     unresponsive.start();
@@ -176,7 +176,7 @@ describe("a simulated cluster that heals", () => {
     restarting.crash();
     cluster.size = 4;
     cluster.addHost("n4", "voter");
-    await cluster.pass(SPARE_AFTER_MS - 1000);
+    await cluster.advance(SPARE_AFTER_MS - 1000);
     restarting.start();
     await cluster.healed();
 
@@ -197,7 +197,7 @@ describe("a simulated cluster that heals", () => {
     const before = cluster.membership;
     const wiped = followers(cluster);
     for (const host of wiped) mount(host);
-    await cluster.pass(15_000);
+    await cluster.advance(15_000);
 
     expect(wiped.map(({ verdict }) => verdict)).toEqual(
       Array(2).fill({ kind: "wait", why: expect.stringContaining("no leader") as string }),
@@ -211,7 +211,7 @@ describe("a simulated cluster that heals", () => {
     mount(host);
     await cluster.healed();
     for (const other of cluster.hosts) mount(other, other === host ? {} : other.volume);
-    await cluster.pass(15_000);
+    await cluster.advance(15_000);
 
     expect(host.verdict).toEqual({
       kind: "wait",

@@ -23,16 +23,16 @@ export function recordRareStatesInHistory(rareStates: ReachedStates, history: Ob
       const rareState = mayChange(request)
         ? ("a write was acknowledged across a change of leader" as const)
         : ("a read was pending across a change of leader" as const);
-      rareStates.sometimes(rareState);
+      rareStates.record(rareState);
     }
     if (outcome.kind === "unknown" && request.kind === "put" && written.has(request.value))
-      rareStates.sometimes("a write of unknown outcome took effect");
+      rareStates.record("a write of unknown outcome took effect");
     if (outcome.kind === "refused" && outcome.code === "no-space")
-      rareStates.sometimes("a write was refused because of the quota");
+      rareStates.record("a write was refused because of the quota");
     if (outcome.kind === "refused" && outcome.code === "quota-exceeded")
-      rareStates.sometimes("a write was refused by the quota of a prefix");
+      rareStates.record("a write was refused by the quota of a prefix");
   }
   if (watches.some(({ compactRevision }) => compactRevision !== undefined))
-    rareStates.sometimes("compaction ended a watcher");
-  if (history.watchesResumed > 0) rareStates.sometimes("a watch stream was reopened");
+    rareStates.record("compaction ended a watcher");
+  if (history.watchesResumed > 0) rareStates.record("a watch stream was reopened");
 }

@@ -90,14 +90,14 @@ export class LeaseChecker {
     this.#inherited = { term, at, leases: new Map(leases.map((lease) => [lease.id, lease])) };
   }
 
-  receives({ subject, reply, payload }: InboundMessage): void {
+  onReceive({ subject, reply, payload }: InboundMessage): void {
     if (reply === undefined || !/\.node\..*\.lease$/.test(subject) || this.#requests.has(reply)) return;
     const { queries } = decodeLeaseRequest(payload);
     this.#requests.set(reply, { queries, receivedAt: this.dependencies.clock.now() });
   }
 
   /** @throws {HistoryViolation} */
-  publishes(subject: string, payload: Uint8Array): void {
+  onPublish(subject: string, payload: Uint8Array): void {
     const request = this.#requests.get(subject);
     if (request === undefined) return;
     this.#requests.delete(subject);

@@ -54,10 +54,10 @@ export class MemberObserver {
     const { rareStates } = this.dependencies;
     return {
       tell: (message) => {
-        if (message.kind === "read") rareStates.sometimes("entries for a follower were read from disk");
-        if (message.kind === "compact") rareStates.sometimes("a log was compacted");
+        if (message.kind === "read") rareStates.record("entries for a follower were read from disk");
+        if (message.kind === "compact") rareStates.record("a log was compacted");
         if (message.kind === "write" && message.write.truncateFrom !== undefined)
-          rareStates.sometimes("uncommitted entries were replaced");
+          rareStates.record("uncommitted entries were replaced");
         channel.tell(message);
       },
     };
@@ -83,22 +83,22 @@ export class MemberObserver {
     if (report.kind !== "applied" && report.kind !== "snapshot-installed") return;
     const isAlarmed = report.condition.alarms.length > 0;
     if (isAlarmed !== this.#isAlarmed)
-      rareStates.sometimes(isAlarmed ? "NOSPACE was raised" : "NOSPACE was cleared");
+      rareStates.record(isAlarmed ? "NOSPACE was raised" : "NOSPACE was cleared");
     const pendingAlarms = this.#alarmIndexes.filter((index) => index > report.position.index);
     const isUnchanged = report.kind === "applied" && pendingAlarms.length === this.#alarmIndexes.length;
     this.#isFull = isAlarmed && this.#isAlarmed && isUnchanged;
     this.#isAlarmed = isAlarmed;
     this.#alarmIndexes = pendingAlarms;
     const isJoint = (report.membership?.configuration.outgoing.length ?? 0) > 0;
-    if (isJoint) rareStates.sometimes("a joint configuration was applied");
+    if (isJoint) rareStates.record("a joint configuration was applied");
     if (report.kind === "snapshot-installed") {
-      rareStates.sometimes("a snapshot was installed");
-      if (isJoint) rareStates.sometimes("a snapshot was installed in a joint configuration");
+      rareStates.record("a snapshot was installed");
+      if (isJoint) rareStates.record("a snapshot was installed in a joint configuration");
       return;
     }
     const ended = report.leases.filter(({ kind }) => kind === "ended").length;
     if (this.#expiring > ended)
-      rareStates.sometimes("the expiry of a lease was dropped because it was granted again or had ended");
+      rareStates.record("the expiry of a lease was dropped because it was granted again or had ended");
     this.#expiring = 0;
   }
 
@@ -117,40 +117,40 @@ export class MemberObserver {
     const { clock, rareStates } = this.dependencies;
     const now = clock.now();
     if (this.#lastChunkAt !== undefined && now - this.#lastChunkAt >= CHUNK_RESPONSE_TIMEOUT_MS)
-      rareStates.sometimes("a snapshot continued after a chunk was lost");
+      rareStates.record("a snapshot continued after a chunk was lost");
     this.#lastChunkAt = now;
   }
 
   #onLogRecord(message: string, fields: LogFields): void {
     const { rareStates } = this.dependencies;
     const rareState = RARE_STATE_BY_LOG_MESSAGE.get(message);
-    if (rareState !== undefined) rareStates.sometimes(rareState);
+    if (rareState !== undefined) rareStates.record(rareState);
     if (message === "leadership") this.#onLeadership(fields);
     if (message === "the leader is gone: the broker knows of nobody who receives for it") {
-      rareStates.sometimes("a leader was given up as gone");
+      rareStates.record("a leader was given up as gone");
       this.#goneLeader = fields;
     }
-    if (message.includes("repair mode")) rareStates.sometimes("repair mode was entered");
+    if (message.includes("repair mode")) rareStates.record("repair mode was entered");
     if (message === "the disk has not synced for an election timeout" && fields["leading"] === true)
       this.#stalledLeading = true;
     if (fields["why"] === "its sender does not hold it any more")
-      rareStates.sometimes("a snapshot's sender did not hold it any more");
+      rareStates.record("a snapshot's sender did not hold it any more");
   }
 
   #onLeadership({ role, term, leader, established }: LogFields): void {
     const { rareStates } = this.dependencies;
     if (this.#goneLeader?.["term"] === term && this.#goneLeader?.["leader"] === leader)
-      rareStates.sometimes("a leader that was given up as gone continued to lead");
+      rareStates.record("a leader that was given up as gone continued to lead");
     const before = this.#role;
     const termBefore = this.#term;
     if (role === "follower" && before === "pre-candidate" && term === termBefore)
-      rareStates.sometimes("a campaign ended at the pre-vote");
-    if (role === "follower" && before === "candidate") rareStates.sometimes("an election was lost");
+      rareStates.record("a campaign ended at the pre-vote");
+    if (role === "follower" && before === "candidate") rareStates.record("an election was lost");
     if (role !== "leader" && before === "leader") {
-      rareStates.sometimes("a leader was deposed");
-      if (!this.#established) rareStates.sometimes("a leader was deposed before its first commit");
+      rareStates.record("a leader was deposed");
+      if (!this.#established) rareStates.record("a leader was deposed before its first commit");
       if (this.#stalledLeading)
-        rareStates.sometimes("a disk stalled under a leader, and another member led before it synced");
+        rareStates.record("a disk stalled under a leader, and another member led before it synced");
     }
     if (role !== "leader") this.#stalledLeading = false;
     this.#role = String(role);

@@ -4,10 +4,10 @@ import * as networks from "./faults/network-faults";
 import * as nodes from "./faults/node-faults";
 import { upset } from "./faults/upset";
 import * as witnesses from "./faults/witness-faults";
-import { DONE, type Begin, type End, type World } from "./faults/world";
+import { NOTHING_TO_END, type FaultInjector, type EndFault, type World } from "./faults/world";
 import type { FaultKind, Schedule, ScheduleItem } from "./schedule";
 
-const INJECTORS: { readonly [K in FaultKind]: Begin<K> } = {
+const INJECTORS: { readonly [K in FaultKind]: FaultInjector<K> } = {
   crash: nodes.crash,
   "crash-all": nodes.crashAll,
   "crash-at": nodes.crashAt,
@@ -41,16 +41,16 @@ const INJECTORS: { readonly [K in FaultKind]: Begin<K> } = {
   stop: witnesses.stop,
   "lose-half": witnesses.loseHalf,
   "set-witness": ({ operator, reliesOnWitness }, { address }) =>
-    !(reliesOnWitness && address === "") && operator?.setWitness(address) === true ? DONE : undefined,
+    !(reliesOnWitness && address === "") && operator?.setWitness(address) === true ? NOTHING_TO_END : undefined,
   roll: nodes.roll,
   join: ({ join }, { caller }) => {
     join(caller);
-    return DONE;
+    return NOTHING_TO_END;
   },
-  order: ({ operator }, { action, pick }) => (operator?.act(action, pick) === true ? DONE : undefined),
+  order: ({ operator }, { action, pick }) => (operator?.act(action, pick) === true ? NOTHING_TO_END : undefined),
   compact: ({ compact }, { behind }) => {
     compact(behind);
-    return DONE;
+    return NOTHING_TO_END;
   },
 };
 
@@ -60,7 +60,7 @@ export type FaultCounts = Partial<Record<FaultKind, number>>;
 /** Applies the faults of a schedule to the cluster. The name comes from Jepsen. */
 export class Nemesis {
   readonly counts: FaultCounts = {};
-  readonly #activeFaults = new Set<End>();
+  readonly #activeFaults = new Set<EndFault>();
   #stopped = false;
 
   constructor(
@@ -88,7 +88,7 @@ export class Nemesis {
   #begin(item: ScheduleItem): void {
     if (this.#stopped) return;
     const { kind } = item;
-    const end = (INJECTORS[kind] as Begin<FaultKind>)(this.world, item);
+    const end = (INJECTORS[kind] as FaultInjector<FaultKind>)(this.world, item);
     if (end === undefined) return;
     this.counts[kind] = (this.counts[kind] ?? 0) + 1;
     if (item.forMs === 0) return end();

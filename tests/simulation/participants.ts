@@ -57,8 +57,8 @@ export class Participants {
   readonly clients: readonly SimulatedClient[];
   /** Clients that append to lists, in some seeds. */
   readonly listClients: readonly SimulatedClient[];
-  readonly holders: readonly (LeaseHolder | LeaseRegranter)[];
-  readonly watching: readonly (SimulatedFanout | SimulatedWatchGateway)[];
+  readonly leaseHolders: readonly (LeaseHolder | LeaseRegranter)[];
+  readonly watchServices: readonly (SimulatedFanout | SimulatedWatchGateway)[];
   readonly watchClients: readonly SimulatedWatchClient[];
   readonly operator: SimulatedOperator | undefined;
   readonly disarmer: SimulatedDisarmer;
@@ -96,7 +96,7 @@ export class Participants {
           { time, prng: this.#stream(`client ${number}`), gateway: this.#gatewayOf(index) },
         ),
     );
-    this.holders = [100, 101, 102, 103].map((number, index) => {
+    this.leaseHolders = [100, 101, 102, 103].map((number, index) => {
       const Holder = number === 103 ? LeaseRegranter : LeaseHolder;
       return new Holder(
         { number, clockRateMax: CLOCK_RATE_MAX },
@@ -105,7 +105,7 @@ export class Participants {
     });
     const fanouts = this.#makeFanouts();
     const watchGateways = this.#makeWatchGateways();
-    this.watching = [...fanouts, ...watchGateways];
+    this.watchServices = [...fanouts, ...watchGateways];
     this.watchClients = options.watchClients.map(
       ({ slowChance }, number) =>
         new SimulatedWatchClient(
@@ -114,7 +114,7 @@ export class Participants {
         ),
     );
     this.operator =
-      options.operated || options.hasWitness
+      options.hasOperator || options.hasWitness
         ? new SimulatedOperator({
             prng: this.#stream("operator"),
             transport: network.connect("operator"),
@@ -137,21 +137,21 @@ export class Participants {
 
   /** All clients that record their calls. */
   get writers(): readonly (SimulatedClient | LeaseHolder | LeaseRegranter)[] {
-    return [...this.clients, ...this.listClients, ...this.holders];
+    return [...this.clients, ...this.listClients, ...this.leaseHolders];
   }
 
   /** All clients and watch clients, by name. */
   get callers(): ReadonlyMap<string, { start(): void }> {
     return new Map<string, { start(): void }>([
       ...[...this.clients, ...this.listClients].map((client) => [`client ${client.number}`, client] as const),
-      ...this.holders.map((holder) => [`holder ${holder.number}`, holder] as const),
+      ...this.leaseHolders.map((holder) => [`holder ${holder.number}`, holder] as const),
       ...this.watchClients.map((client) => [`watch client ${client.number}`, client] as const),
     ]);
   }
 
   /** The names of all participants with a connection to a broker. */
   get names(): string[] {
-    return [...this.members, ...this.watching].map(({ name }) => name).concat("g1", "g2", "operator");
+    return [...this.members, ...this.watchServices].map(({ name }) => name).concat("g1", "g2", "operator");
   }
 
   /**

@@ -21,7 +21,7 @@ export class PausableProcess implements Clock, Scheduler {
 
   constructor(
     private readonly time: ProcessClock,
-    private readonly ends: {
+    private readonly hooks: {
       /** Called before a received message is handled. */
       readonly receiving: (message: InboundMessage) => void;
       /** Called before a message is sent. */
@@ -80,7 +80,7 @@ export class PausableProcess implements Clock, Scheduler {
   }
 
   /** Returns `transport` as this process sees it. */
-  over(transport: Transport): Transport {
+  wrapTransport(transport: Transport): Transport {
     return {
       get status() {
         return transport.status;
@@ -96,7 +96,7 @@ export class PausableProcess implements Clock, Scheduler {
       openInbox: (handler) => transport.openInbox(this.#received(handler)),
       request: (subject, payload, options, callback) => {
         // Members send requests on this subject inside a promise, which would turn the crash into a rejection.
-        if (subject.includes("founding")) this.#run(() => this.ends.sending(subject, payload));
+        if (subject.includes("founding")) this.#run(() => this.hooks.sending(subject, payload));
         else this.#sending(subject, payload);
         transport.request(subject, payload, options, (result) => {
           if (!this.#paused) return this.#run(() => callback(result));
@@ -113,14 +113,14 @@ export class PausableProcess implements Clock, Scheduler {
 
   /** The callback of a promise runs outside of `#run`, so nothing else would catch a crash. A crashed connection drops the message. */
   #sending(subject: string, payload: Uint8Array): void {
-    if (this.#runDepth > 0) this.ends.sending(subject, payload);
-    else this.#run(() => this.ends.sending(subject, payload));
+    if (this.#runDepth > 0) this.hooks.sending(subject, payload);
+    else this.#run(() => this.hooks.sending(subject, payload));
   }
 
   /** Returns a handler that waits while the process is paused. */
   #received(handler: (message: InboundMessage) => void): (message: InboundMessage) => void {
     const handle = (message: InboundMessage): void => {
-      this.ends.receiving(message);
+      this.hooks.receiving(message);
       handler(message);
     };
     return (message) => {
@@ -141,7 +141,7 @@ export class PausableProcess implements Clock, Scheduler {
     try {
       task();
     } catch (error) {
-      if (!this.ends.isEnd(error)) throw error;
+      if (!this.hooks.isEnd(error)) throw error;
     } finally {
       this.#runDepth -= 1;
     }

@@ -56,22 +56,22 @@ class WatchedMember {
     cluster.network.disconnect(home.name);
     home.pause();
     for (const service of this.#services) service.pause();
-    await cluster.pass(pauseMs);
+    await cluster.advance(pauseMs);
     expect(await cluster.write(MISSED.count, KEY)).toBe(MISSED.count);
     const bytes = etcdserverpb.CompactionRequest.encode({ revision: MISSED.last }).finish();
     const compaction = cluster.send({ kind: "compact", bytes });
-    await cluster.pass(500);
+    await cluster.advance(500);
     expect(compaction.outcome?.kind).toBe("ok");
     // The worst order: the raft-node applies the compaction before the fan-out runs again, and the gateway comes last.
     home.resume();
     cluster.network.reconnect(home.name);
-    await cluster.pass(4000);
+    await cluster.advance(4000);
     expect(home.node!.status().compactRevision).toBe(MISSED.last);
     for (const service of this.#services) {
       service.resume();
-      await cluster.pass(100);
+      await cluster.advance(100);
     }
-    await cluster.pass(8000);
+    await cluster.advance(8000);
   }
 
   #pausable(): ConstructorParameters<typeof SimulatedWatchGateway>[1] {
@@ -80,7 +80,7 @@ class WatchedMember {
     const time = new PausableProcess(new ProcessClock(cluster.time), hooks);
     this.#services.push(time);
     const network = {
-      connect: (name: string): Transport => time.over(cluster.network.connect(name)),
+      connect: (name: string): Transport => time.wrapTransport(cluster.network.connect(name)),
       crash: (name: string): void => cluster.network.crash(name),
     };
     return { time, network, prng: seededPrng(1), subjects: cluster.subjects };
@@ -91,9 +91,9 @@ async function watchAtFollower(
   logKeepEntries: number,
 ): Promise<{ readonly member: WatchedMember; readonly heard: readonly string[] }> {
   const cluster = new SmallCluster(1, { logKeepEntries });
-  await cluster.pass(4000);
+  await cluster.advance(4000);
   const member = new WatchedMember(cluster, cluster.followers[0]!);
-  await cluster.pass(1000);
+  await cluster.advance(1000);
   const received = member.watch(2);
   await cluster.write(1, KEY);
   expect(received).toEqual(["1"]);

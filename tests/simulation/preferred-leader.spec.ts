@@ -22,16 +22,16 @@ describe.each(SEEDS)("members with leader priorities (seed %i)", (seed) => {
   it("follow the best member that lives, and fail no write when it comes back", async () => {
     const cluster = clusterWith(seed, 1, 2, 3);
     const best = cluster.members[2]!;
-    await cluster.pass(15_000);
+    await cluster.advance(15_000);
     expect(cluster.leader.name).toBe("n3");
 
     best.crash(false);
-    await cluster.pass(4000);
+    await cluster.advance(4000);
     expect(await cluster.write(100, KEY)).toBe(100);
     expect(cluster.leader.name).toBe("n2");
 
     best.start();
-    await cluster.pass(4000);
+    await cluster.advance(4000);
     expect(cluster.leader.name).toBe("n2");
     expect(await cluster.write(300, KEY)).toBe(300);
     expect(cluster.leader.name).toBe("n3");
@@ -40,26 +40,26 @@ describe.each(SEEDS)("members with leader priorities (seed %i)", (seed) => {
   it("stay where move-leader has put the leadership, until the next election", async () => {
     const cluster = clusterWith(seed, 0, 1, 0);
     const chosen = cluster.members[0]!;
-    await cluster.pass(8000);
+    await cluster.advance(8000);
     expect(cluster.leader.name).toBe("n2");
 
     moveLeader(cluster, 99n as MemberId); // a typing mistake
-    await cluster.pass(500);
+    await cluster.advance(500);
     moveLeader(cluster, chosen.id);
-    await cluster.pass(30_000);
+    await cluster.advance(30_000);
     expect(cluster.leader.name).toBe("n1");
 
     chosen.crash(false);
     chosen.start();
-    await cluster.pass(20_000);
+    await cluster.advance(20_000);
     expect(cluster.leader.name).toBe("n2");
   });
 
   it("serve under a leader with priority 0 while no better one lives", async () => {
     const cluster = clusterWith(seed, 0, 0, 1);
-    await cluster.pass(8000);
+    await cluster.advance(8000);
     cluster.members[2]!.crash(false);
-    await cluster.pass(4000);
+    await cluster.advance(4000);
     const { term } = cluster.leader.node!.status();
     expect(await cluster.write(200, KEY)).toBe(200);
     expect(cluster.leader.node!.status().term).toBe(term);

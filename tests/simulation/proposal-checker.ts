@@ -24,7 +24,7 @@ export class ProposalChecker {
 
   constructor(private readonly member: Pick<CheckedMember, "name" | "id" | "node">) {}
 
-  receives({ subject, payload, reply }: InboundMessage): void {
+  onReceive({ subject, payload, reply }: InboundMessage): void {
     if (reply === undefined || !subject.endsWith(".propose")) return;
     const { expectedTerm, batch } = decodeProposeRequest(payload);
     const proposal: Proposal = { expectedTerm, index: undefined };
@@ -38,7 +38,7 @@ export class ProposalChecker {
    *
    * @throws {HistoryViolation}
    */
-  publishes(subject: string, payload: Uint8Array): void {
+  onPublish(subject: string, payload: Uint8Array): void {
     const index = this.#byReply.get(subject)?.index;
     if (index === undefined) return;
     const response = decodeNodeResponse(payload);

@@ -63,11 +63,11 @@ export class QuorumChecker {
   }
 
   /** Records a message that `member` receives. Requests to other members than the leader don't matter. */
-  receives(member: Leader, { subject, reply, payload }: InboundMessage): void {
+  onReceive(member: Leader, { subject, reply, payload }: InboundMessage): void {
     const { id, node, state } = member;
     if (subject.includes(".raft.")) {
       this.#receivedAt.set(subject, this.dependencies.now());
-      return this.#matches.receives(payload, state!.stateMachine.membership.removed, () =>
+      return this.#matches.onReceive(payload, state!.stateMachine.membership.removed, () =>
         this.#settle(member),
       );
     }
@@ -90,10 +90,10 @@ export class QuorumChecker {
    *
    * @throws {HistoryViolation}
    */
-  publishes({ id, name, node }: Leader, subject: string, payload: Uint8Array): void {
+  onPublish({ id, name, node }: Leader, subject: string, payload: Uint8Array): void {
     if (subject.includes(".raft.")) {
       this.#sentAt.set(subject, this.dependencies.now());
-      return this.#matches.publishes(name, payload);
+      return this.#matches.onPublish(name, payload);
     }
     const key = `${id} ${subject}`;
     const request = this.#requests.get(key);
@@ -115,7 +115,7 @@ export class QuorumChecker {
    *
    * @throws {HistoryViolation}
    */
-  committed(member: Leader, entry: EntryId): void {
+  onCommitted(member: Leader, entry: EntryId): void {
     const { id, name, node } = member;
     const { term, index } = entry;
     const { leader, term: own } = node!.status();
@@ -129,7 +129,7 @@ export class QuorumChecker {
    *
    * @throws {HistoryViolation}
    */
-  leads({ id, name, clock, isPaused }: CheckedMember, term: number): void {
+  checkLeader({ id, name, clock, isPaused }: CheckedMember, term: number): void {
     const now = this.dependencies.now();
     const seenAt = clock.now();
     const leadership = this.#leaderships.get(id);

@@ -39,7 +39,7 @@ export class QuotaSetter {
     const { time, prng, members } = this.dependencies;
     time.setTimer(randomInteger(prng, 100, 1000), () => {
       if (this.#stopped) return;
-      for (const member of members) expectExactUse(member, { mayBeCounting: true });
+      for (const member of members) expectExactQuotaUsage(member, { mayBeCounting: true });
       this.#change();
       this.start();
     });
@@ -64,7 +64,7 @@ export class QuotaSetter {
  *
  * @throws {HistoryViolation}
  */
-export function expectExactUse({ name, state, node }: SimulatedMember, { mayBeCounting = false } = {}): void {
+export function expectExactQuotaUsage({ name, state, node }: SimulatedMember, { mayBeCounting = false } = {}): void {
   // A member that has lost a part of its state has rows of different times.
   if (state === undefined || node?.isServing !== true) return;
   for (const { prefix, use } of listedQuotas(state.stateMachine, {})) {

@@ -1,5 +1,5 @@
 import { RANDOM_FAULT_KINDS } from "./draw-schedule";
-import { SOMETIMES } from "./marks";
+import { RARE_STATES } from "./marks";
 import { RunSet } from "./run-set";
 import type { SimulationReport } from "./simulation-report";
 
@@ -33,7 +33,7 @@ const RICH: SimulationReport = {
   watchProgress: 1000,
   watchesCompacted: 1000,
   watchesResumed: 1000,
-  rareStates: SOMETIMES,
+  rareStates: RARE_STATES,
   virtualMs: 32_000,
   traceHash: 0,
 };
@@ -57,14 +57,14 @@ describe("a set of seeds", () => {
 
   it("names a state that no seed reached, if there were enough seeds for it", () => {
     const [common, rare] = ["repair mode was left", "a leader was deposed before its first commit"] as const;
-    const marks = SOMETIMES.filter((state) => state !== common && state !== rare);
+    const marks = RARE_STATES.filter((state) => state !== common && state !== rare);
     expect(setOf(399, { rareStates: marks }).shortfalls).toEqual([]);
     expect(setOf(400, { rareStates: marks }).shortfalls).toEqual([`sometimes "${common}": never in 400 seeds`]);
     expect(setOf(4000, { rareStates: marks }).shortfalls).toHaveLength(2);
   });
 
   it("blames new seeds for a missed state only when chance can't explain it", () => {
-    const marks = SOMETIMES.filter((state) => state !== "repair mode was left");
+    const marks = RARE_STATES.filter((state) => state !== "repair mode was left");
     expect(setOf(3999, { rareStates: marks }, new RunSet("usual", "new")).shortfalls).toEqual([]);
     expect(setOf(4000, { rareStates: marks }, new RunSet("usual", "new")).shortfalls).toHaveLength(1);
   });
@@ -73,7 +73,7 @@ describe("a set of seeds", () => {
     const sets = [
       setOf(100, {}),
       setOf(99, {}),
-      setOf(100, { rareStates: SOMETIMES.slice(1) }),
+      setOf(100, { rareStates: RARE_STATES.slice(1) }),
       setOf(100, { diskDeaths: 0 }),
     ];
     expect(sets.map((set) => set.hasReachedAll)).toEqual([true, false, false, false]);

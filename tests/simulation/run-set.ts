@@ -1,7 +1,7 @@
 import { RANDOM_FAULT_KINDS } from "./draw-schedule";
 import { WITNESS_FAULTS } from "./draw-witness-faults";
 import { rareFaults } from "./fault-guard";
-import { seedsNeededToReach, SOME, SOMETIMES, SOMETIMES_WITH_WITNESS, type RareState } from "./marks";
+import { seedsNeededToReach, USUAL_SEED_COUNT, RARE_STATES, WITNESS_RARE_STATES, type RareState } from "./marks";
 import type { FaultCounts } from "./nemesis";
 import type { SimulationReport } from "./simulation-report";
 
@@ -50,10 +50,10 @@ const CHECKED_COUNTERS = Object.keys(MINIMUM_AVERAGES) as CheckedCounter[];
 
 /** What a set of seeds must have done. The seeds with a witness have few clients, so they prove little about watches and leases. */
 const REQUIRED_COVERAGE = {
-  usual: { counts: CHECKED_COUNTERS, marks: SOMETIMES, faults: RANDOM_FAULT_KINDS },
+  usual: { counts: CHECKED_COUNTERS, marks: RARE_STATES, faults: RANDOM_FAULT_KINDS },
   witness: {
     counts: ["acknowledgedWrites", "reads", "unknown", "leaders", "changes", "snapshots"],
-    marks: SOMETIMES_WITH_WITNESS,
+    marks: WITNESS_RARE_STATES,
     faults: WITNESS_FAULTS,
   },
 } as const;
@@ -65,7 +65,7 @@ const SEARCHED_FRACTION_MIN = 0.9;
 export class RunSet {
   readonly #sums = new Map<CheckedCounter, number>(CHECKED_COUNTERS.map((name) => [name, 0]));
   /** The number of seeds that reached each rare state. */
-  readonly #seedsByRareState = new Map<RareState, number>(SOMETIMES.map((state) => [state, 0]));
+  readonly #seedsByRareState = new Map<RareState, number>(RARE_STATES.map((state) => [state, 0]));
   readonly #faults: FaultCounts[] = [];
   #seeds = 0;
   #searched = 0;
@@ -101,7 +101,7 @@ export class RunSet {
 
   /** Whether the set has done all that a set of {@link USUAL_SEED_COUNT} seeds must do. */
   get hasReachedAll(): boolean {
-    return this.#seeds >= CHECKED_SEEDS_MIN && this.#shortfallsAt(SOME).length === 0;
+    return this.#seeds >= CHECKED_SEEDS_MIN && this.#shortfallsAt(USUAL_SEED_COUNT).length === 0;
   }
 
   /** Describes each event that was too rare in these seeds. Empty for a small set. */

@@ -5,20 +5,20 @@ import { randomStream } from "./streams";
 export interface ScenarioOptions {
   readonly endMs: number;
   readonly losesLogs: boolean;
-  readonly operated: boolean;
+  readonly hasOperator: boolean;
   /** True if a member needs a snapshot after a short outage. */
-  readonly keepsLittle: boolean;
+  readonly hasShortLogs: boolean;
   readonly voters: number;
 }
 
 /** A sequence of faults that leads to one rare state, repeated several times. */
 interface Scenario {
   /** True if such a cluster can reach the state. */
-  readonly suits: (options: ScenarioOptions) => boolean;
+  readonly isApplicable: (options: ScenarioOptions) => boolean;
   /** Generates one attempt, starting at time 0. */
   readonly generate: (prng: Prng, options: ScenarioOptions) => readonly ScheduleItem[];
   /** The duration of one attempt. */
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 const SCENARIO_CHANCE = 0.25;
@@ -68,8 +68,8 @@ const SCENARIOS: readonly Scenario[] = [
   // A disk loses entries that its member has acknowledged but not applied. The member restarts once more before it
   // gets them back.
   {
-    suits: ({ losesLogs, voters }) => losesLogs && voters > 2,
-    lastsMs: 3000,
+    isApplicable: ({ losesLogs, voters }) => losesLogs && voters > 2,
+    durationMs: 3000,
     generate: (prng, { voters }) => {
       const victim = randomInteger(prng, 0, voters - 1);
       const crash = { kind: "crash", victim, powerLoss: true } as const;
@@ -83,8 +83,8 @@ const SCENARIOS: readonly Scenario[] = [
   },
   // A member that was down for long ends while a snapshot is replacing its state.
   {
-    suits: ({ keepsLittle, voters }) => keepsLittle && voters > 2,
-    lastsMs: 3000,
+    isApplicable: ({ hasShortLogs: keepsLittle, voters }) => keepsLittle && voters > 2,
+    durationMs: 3000,
     generate: (prng, { voters }) => {
       const victim = randomInteger(prng, 0, voters - 1);
       const boundary = randomPick<Boundary>(prng, ["snapshot-staged", "snapshot-decided"]);
@@ -96,8 +96,8 @@ const SCENARIOS: readonly Scenario[] = [
   },
   // A new member replaces another one while disks are slow, or while the leader ends.
   {
-    suits: ({ operated }) => operated,
-    lastsMs: 2200,
+    isApplicable: ({ hasOperator: operated }) => operated,
+    durationMs: 2200,
     generate: (prng) => [
       faultAt(0, 0, { kind: "order", action: "add", pick: 0 }),
       faultAt(CATCH_UP_MS, 0, { kind: "order", action: "replace", pick: randomInteger(prng, 0, 99) }),
@@ -106,8 +106,8 @@ const SCENARIOS: readonly Scenario[] = [
   },
   // A leader is isolated. When the next leader replaces its last entries, they are still being written to its disk.
   {
-    suits: ({ voters }) => voters > 2,
-    lastsMs: 3300,
+    isApplicable: ({ voters }) => voters > 2,
+    durationMs: 3300,
     generate: (prng) => [
       faultAt(0, 2500, { kind: "one-way", victim: "leader", deaf: false }),
       faultAt(randomInteger(prng, 0, 300), 2500, { kind: "slow-sync", victim: "leader", disk: "log" }),
@@ -115,8 +115,8 @@ const SCENARIOS: readonly Scenario[] = [
   },
   // Some members miss a few entries. Another one loses at least as many, and those that hold them are down.
   {
-    suits: ({ losesLogs, voters }) => losesLogs && voters > 2,
-    lastsMs: 3300,
+    isApplicable: ({ losesLogs, voters }) => losesLogs && voters > 2,
+    durationMs: 3300,
     generate: (prng, { voters }) => {
       const loser = randomInteger(prng, 0, voters - 1);
       const others = Array.from({ length: voters - 1 }, (_, nth) => (loser + nth + 1) % voters);
@@ -131,8 +131,8 @@ const SCENARIOS: readonly Scenario[] = [
   // The former leader leads again. It has new entries at indexes where it lost old ones, and gets requests from its
   // former term.
   {
-    suits: ({ voters }) => voters > 2,
-    lastsMs: 4900,
+    isApplicable: ({ voters }) => voters > 2,
+    durationMs: 4900,
     generate: (prng) => [faultAt(0, 4800, { kind: "returning-leader", holdsUp: randomChance(prng, 0.5) })],
   },
 ];
@@ -141,9 +141,9 @@ const SCENARIOS: readonly Scenario[] = [
 export function generateScenario(seed: number, options: ScenarioOptions): ScheduleItem[] | undefined {
   const prng = randomStream(seed, "theme");
   if (!randomChance(prng, SCENARIO_CHANCE)) return undefined;
-  const suitable = SCENARIOS.filter(({ suits }) => suits(options));
+  const suitable = SCENARIOS.filter(({ isApplicable: suits }) => suits(options));
   if (suitable.length === 0) return undefined;
-  const { generate, lastsMs } = randomPick(prng, suitable);
+  const { generate, durationMs: lastsMs } = randomPick(prng, suitable);
   const items: ScheduleItem[] = [];
   for (let beginMs = BEGIN_MS; beginMs + lastsMs <= options.endMs; beginMs += lastsMs)
     for (const item of generate(prng, options)) items.push({ ...item, atMs: beginMs + item.atMs });

@@ -21,12 +21,12 @@ export interface SeedOptions {
   readonly initialMembers: Configuration;
   readonly hasWitness: boolean;
   /** True if an operator changes the membership. */
-  readonly operated: boolean;
+  readonly hasOperator: boolean;
   readonly mixesBuilds: boolean;
   /** True if a corrupt disk may lose the end of a log. */
   readonly losesLogs: boolean;
   /** True if logs are so short that a member needs a snapshot after an outage. */
-  readonly keepsLittle: boolean;
+  readonly hasShortLogs: boolean;
   /** The space quota. `undefined`: far more than a run ever writes. */
   readonly quota: QuotaOptions | undefined;
   /** True if an administrator sets and removes quotas of prefixes. */
@@ -112,10 +112,10 @@ export function generateSeedOptions(seed: number): SeedOptions {
     memberIds,
     initialMembers: { incoming: ids, outgoing: [], learners: [] },
     hasWitness,
-    operated: hasOperator,
+    hasOperator,
     mixesBuilds,
     losesLogs,
-    keepsLittle: hasShortLogs,
+    hasShortLogs,
     quota,
     hasPrefixQuotas: randomChance(randomStream(seed, "prefix quotas"), 0.3),
     compacts: quota !== undefined || compaction === "client" || compaction === "both",

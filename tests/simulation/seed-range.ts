@@ -16,12 +16,12 @@ export function withSeedFlags(command: Command): Command {
   return command
     .option("--minutes <minutes>", "play new seeds for this time", parsePositiveNumber, 5)
     .addOption(
-      new Option("--seeds <count>", "play so many seeds instead").argParser(positive).conflicts("minutes"),
+      new Option("--seeds <count>", "play so many seeds instead").argParser(parsePositiveInteger).conflicts("minutes"),
     )
     .option(
       "--first <seed>",
       "the first seed (default: a random one, but the lowest one with --seeds)",
-      positive,
+      parsePositiveInteger,
     )
     .addOption(
       new Option("--report-only", "print the seeds that fail, but exit with 0 if most seeds pass").conflicts(
@@ -65,7 +65,7 @@ export class SeedRange {
   }
 }
 
-export function positive(text: string): number {
+export function parsePositiveInteger(text: string): number {
   const value = Number(text);
   if (!Number.isSafeInteger(value) || value < 1) throw new InvalidArgumentError("It must be 1 or more.");
   return value;

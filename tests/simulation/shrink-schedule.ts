@@ -4,7 +4,7 @@ import type { Schedule } from "./schedule";
 import { Simulation } from "./simulation";
 
 /** A failing run without unneeded schedule items. */
-export interface Shrunk {
+export interface ShrunkRun {
   readonly seed: number;
   readonly schedule: Schedule;
   /** The error of the shrunk run. */
@@ -35,7 +35,7 @@ export async function shrinkSeed(
   seed: number,
   runsMax: number,
   progress?: (items: number) => void,
-): Promise<Shrunk | undefined> {
+): Promise<ShrunkRun | undefined> {
   const { schedule } = new Simulation(seed);
   let error = await runForFailure(seed);
   if (error === undefined) return undefined;

@@ -3,11 +3,11 @@ import { basename, join } from "node:path";
 import { inspect } from "node:util";
 import { Worker } from "node:worker_threads";
 import { Command, Option } from "commander";
-import { SOME } from "./marks";
+import { USUAL_SEED_COUNT } from "./marks";
 import { replayCommand } from "./run-seed";
 import { RunSet } from "./run-set";
 import { LAST_SEED_WITHOUT_WITNESS } from "./seed-options";
-import { failsRun, positive, SeedRange, withSeedFlags, type SeedFlags } from "./seed-range";
+import { failsRun, parsePositiveInteger, SeedRange, withSeedFlags, type SeedFlags } from "./seed-range";
 import type { SeedResult } from "./seed-worker";
 
 // npm run simulate: runs seeds outside of jest, each job in its own thread. The exit
@@ -36,8 +36,8 @@ function parseOptions(argv: readonly string[]): SimulateOptions {
         `play seeds with a witness: those above ${LAST_SEED_WITHOUT_WITNESS}`,
       ).conflicts("first"),
     )
-    .addOption(rareStates.conflicts(["minutes", "first"]).implies({ seeds: SOME }))
-    .option("--jobs <count>", "threads that play them", positive, Math.min(2, availableParallelism()))
+    .addOption(rareStates.conflicts(["minutes", "first"]).implies({ seeds: USUAL_SEED_COUNT }))
+    .option("--jobs <count>", "threads that play them", parsePositiveInteger, Math.min(2, availableParallelism()))
     .parse([...argv], { from: "user" })
     .opts<SimulateOptions>();
 }

@@ -55,7 +55,7 @@ export class SimulatedClient {
   }
 
   /** Makes one last call. @param done Called with the finished operation. */
-  final(request: StoreRequest, done: (operation: Operation) => void): void {
+  finalCall(request: StoreRequest, done: (operation: Operation) => void): void {
     this.#call(request, done);
   }
 

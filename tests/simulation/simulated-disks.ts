@@ -79,7 +79,7 @@ export class SimulatedDisks {
 
   /** The end of the log according to the anchor. */
   get anchored(): EntryId {
-    return this.openAnchor().found!.last;
+    return this.openAnchor().recordAtOpen!.last;
   }
 
   /** Applies the effects of a killed process. With `powerLoss`, some unsynced data are lost. */
@@ -111,8 +111,8 @@ export class SimulatedDisks {
   }
 
   /** Loses up to `syncs` of the newest synced log writes. */
-  rotLog(syncs: number): void {
-    this.#log.rot(Math.max(0, Math.min(syncs, this.#log.syncedKept - BOOTSTRAP_SYNCS)));
+  loseSyncedLogWrites(syncs: number): void {
+    this.#log.loseSyncs(Math.max(0, Math.min(syncs, this.#log.syncedKept - BOOTSTRAP_SYNCS)));
   }
 
   /** Loses one copy of the anchor. @returns False if there is no other copy. */
@@ -127,8 +127,8 @@ export class SimulatedDisks {
 
   /** Ends write failures that no write has met yet. */
   mend(): void {
-    this.#log.mend();
-    this.#state.disk.mend();
+    this.#log.stopFailing();
+    this.#state.disk.stopFailing();
   }
 
   /** Both disks refuse all writes until `free`, also from new processes. */

@@ -65,7 +65,7 @@ export class SimulatedFanout {
         scheduler: time,
         logger: listeningLogger((message) => this.#onLogMessage(message)),
         tracer: NO_TRACER,
-        memory: { ...NO_PRESSURE, isShort: isMemoryShort },
+        memory: { ...NO_PRESSURE, isUnderPressure: isMemoryShort },
         tokens: newTokenProvider({ authToken: "simple", tokenTtlMs: 300_000 }, { now: () => time.now() }),
       },
     );
@@ -81,8 +81,8 @@ export class SimulatedFanout {
   #onLogMessage(message: string): void {
     const { rareStates } = this.dependencies;
     if (message === "the feed has a gap; going on with history")
-      rareStates?.sometimes("a fan-out continued with history after a gap in its feed");
+      rareStates?.record("a fan-out continued with history after a gap in its feed");
     if (message === "no node answers: streams are given up")
-      rareStates?.sometimes("a fan-out closed its streams because no node answered");
+      rareStates?.record("a fan-out closed its streams because no node answered");
   }
 }

@@ -89,7 +89,7 @@ export class SimulatedGateway {
     const { transport, subjects } = this.dependencies;
     const methods = natsMethods(gateway, gateway.login, DEFAULTS.maxRequestBytes);
     const own = {
-      takesOwnClients: () => !gateway.needsHelp,
+      takesOwnClients: () => !gateway.shouldOffload,
       state: () => gateway.state(),
       epoch: () => gateway.proposer.epoch,
     };

@@ -50,7 +50,7 @@ export interface SimulatedMemberOptions {
   /** True if it compares its state with other members before it serves. */
   readonly initialCorruptCheck?: boolean;
   /** If set, the member runs with --auto-heal. */
-  readonly healing?: { readonly spareAfterMs: number; readonly perHourMax: number };
+  readonly healing?: { readonly spareAfterMs: number; readonly replacementsPerHourMax: number };
   /** Default: no site, and the usual priority. */
   readonly placement?: Placement;
   /** Default: no witness. */

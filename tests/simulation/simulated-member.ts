@@ -22,7 +22,7 @@ import {
   type NewClusterPlan,
 } from "../../services/raft-node/src/startup/force-new-cluster/plan-new-cluster";
 import { AppliedState } from "../../services/raft-node/src/disk/applied-state";
-import { anchorFindings } from "../../services/raft-node/src/log/log-end";
+import { lookUpAnchor } from "../../services/raft-node/src/log/log-end";
 import { decideStart } from "../../services/raft-node/src/startup/start-up";
 import { BuildChoice } from "./build-choice";
 import { FailingState } from "./failing-state";
@@ -272,11 +272,11 @@ export class SimulatedMember implements CheckedMember {
   loseLog(syncs: number): void {
     this.counts.losses += 1;
     this.#hasUnrepairedLog = true;
-    this.disks.rotLog(syncs);
+    this.disks.loseSyncedLogWrites(syncs);
   }
 
   /** Restarts the member with a randomly chosen build, as in a rolling upgrade. */
-  roll(): void {
+  rollingRestart(): void {
     if (!this.running) return;
     this.crash(false);
     this.start();
@@ -285,7 +285,7 @@ export class SimulatedMember implements CheckedMember {
   /** Restarts it with this version, if it runs the previous one. */
   upgrade(): void {
     this.#build.upgrade();
-    if (!this.#build.isUpgraded) this.roll();
+    if (!this.#build.isUpgraded) this.rollingRestart();
   }
 
   /** Freezes the process: it gets no messages and runs no timers, while time goes on for all others. */
@@ -310,12 +310,12 @@ export class SimulatedMember implements CheckedMember {
   }
 
   /** From now on its disks don't stall any more. */
-  calm(): void {
+  endStalls(): void {
     this.#stallsEnded = true;
   }
 
   /** Changes a row of its state without an entry, to simulate corruption. */
-  plant(column: StateColumn, key: Uint8Array, value: Uint8Array | undefined): void {
+  corruptRow(column: StateColumn, key: Uint8Array, value: Uint8Array | undefined): void {
     const batch = this.state!.store.batch();
     if (value === undefined) batch.del(column, key);
     else batch.put(column, key, value);
@@ -332,7 +332,7 @@ export class SimulatedMember implements CheckedMember {
     const member = { id: memberId, name, peerUrls: [], clientUrls: [] };
     const plan = planNewCluster({ start: log.start, position }, { clusterId, clusterName, member });
     if (plan.kind === "due") {
-      log.refound(plan.identity, plan.write);
+      log.changeCluster(plan.identity, plan.write);
       const anchor = this.disks.openAnchor();
       rewriteAnchor(anchor, log, plan.identity, plan.write.hardState ?? log.start.hardState);
       anchor[Symbol.dispose]();
@@ -387,10 +387,10 @@ export class SimulatedMember implements CheckedMember {
         rareStates: this.dependencies.rareStates ?? new ReachedStates(),
         crashPoint: this.crashPoint,
         durability: this.#durability,
-        receives: quorums && ((message) => quorums.receives(this, message)),
-        publishes: quorums && ((...args) => quorums.publishes(this, ...args)),
+        onReceive: quorums && ((message) => quorums.onReceive(this, message)),
+        onPublish: quorums && ((...args) => quorums.onPublish(this, ...args)),
         isEnd: (error) => this.#crashIfFatal(error),
-        isCalm: () => this.#stallsEnded,
+        haveStallsEnded: () => this.#stallsEnded,
         reported: (report) => this.#reported(start.state, report),
         removed: () => this.#retire(),
         outdated: () => this.#onOutdated(),
@@ -408,7 +408,7 @@ export class SimulatedMember implements CheckedMember {
     const anchor = this.disks.openAnchor();
     const state = this.#openState(this.disks.openState(log.start.compacted.index));
     const { position, membership } = state.stateMachine;
-    const stored = { start: log.start, anchor: anchorFindings(anchor, log), position, membership };
+    const stored = { start: log.start, anchor: lookUpAnchor(anchor, log), position, membership };
     const { holdMarks, mayHaveAppliedUpTo } = this.disks;
     return { log, anchor, state, holdMarks, mayHaveAppliedUpTo, decision: decideStart(this.name, stored) };
   }
@@ -419,13 +419,13 @@ export class SimulatedMember implements CheckedMember {
    * @throws {HistoryViolation}
    */
   #checkStoredData({ log, state, decision }: SimulatedStart): void {
-    this.#durability.begins(decision);
+    this.#durability.onStart(decision);
     if (state.stateMachine.position.index < log.start.compacted.index) {
       this.counts.damages += 1;
       if (this.#hasIntactState)
         throw new HistoryViolation(`the state of ${this.name} ends before the start of its log`);
     }
-    if (decision.promised === undefined) return;
+    if (decision.repairTarget === undefined) return;
     this.counts.repairs += 1;
     if (!this.#hasUnrepairedLog) throw new HistoryViolation(`${this.name} lacks entries that its log never lost`);
   }
@@ -435,7 +435,7 @@ export class SimulatedMember implements CheckedMember {
     try {
       const { clusterVersionMax } = this.#build;
       if (isUnfinished(storage.store))
-        this.dependencies.rareStates?.sometimes("a member started with the steps of an unfinished entry");
+        this.dependencies.rareStates?.record("a member started with the steps of an unfinished entry");
       return new FailingState(
         { storage },
         { ...this.options.state, clusterVersionMax },
@@ -443,7 +443,7 @@ export class SimulatedMember implements CheckedMember {
       );
     } catch (error) {
       if (!(error instanceof UnsupportedVersionError)) throw error;
-      this.#build.refused();
+      this.#build.onRefused();
       return this.#openState(storage);
     }
   }
@@ -467,7 +467,7 @@ export class SimulatedMember implements CheckedMember {
   /** Handles a process that has ended because its version is too old. */
   #onOutdated(): void {
     if (!this.running) return;
-    this.#build.refused();
+    this.#build.onRefused();
     this.crash(false);
     this.dependencies.time.setTimer(UPGRADE_DELAY_MS, () => {
       if (!this.running) this.start();

@@ -12,7 +12,7 @@ import type {
   LogWriterMessage,
   LogWriterReport,
 } from "../../services/raft-node/src/messages/log-writer-messages";
-import { AnchorKeeper } from "../../services/raft-node/src/log/anchor-keeper";
+import { AnchorWriter } from "../../services/raft-node/src/log/anchor-keeper";
 import { NO_CRASHES } from "../../services/raft-node/testing/applier-stand-ins";
 import { waitHistograms } from "../../services/raft-node/src/meters/request-waits";
 import { RaftNode } from "../../services/raft-node/src/raft-node";
@@ -55,12 +55,12 @@ export interface SimulatedProcessDependencies {
   readonly crashPoint: CrashPoint;
   readonly durability: DurabilityChecker;
   /** Called with each received and each published message. */
-  readonly receives?: ((message: InboundMessage) => void) | undefined;
-  readonly publishes?: ((subject: string, payload: Uint8Array) => void) | undefined;
+  readonly onReceive?: ((message: InboundMessage) => void) | undefined;
+  readonly onPublish?: ((subject: string, payload: Uint8Array) => void) | undefined;
   /** True if `error` ends the process. */
   readonly isEnd: (error: unknown) => boolean;
   /** True if disks don't stall any more. */
-  readonly isCalm: () => boolean;
+  readonly haveStallsEnded: () => boolean;
   /** Called with each report of the apply thread before Raft gets it. */
   readonly reported: (report: ApplierReport) => void;
   readonly removed: () => void;
@@ -96,17 +96,17 @@ export class SimulatedProcess {
     this.#commitIndex = commitIndexChecker;
     this.#process = new PausableProcess(clock, {
       receiving: (message) => {
-        this.#proposals.receives(message);
-        leases.receives(message);
-        commitIndexChecker.receives(message);
-        dependencies.receives?.(message);
+        this.#proposals.onReceive(message);
+        leases.onReceive(message);
+        commitIndexChecker.onReceive(message);
+        dependencies.onReceive?.(message);
       },
       sending: (...args) => {
         crashPoint.cross("send");
-        durability.publishes(...args);
-        this.#proposals.publishes(...args);
-        leases.publishes(...args);
-        dependencies.publishes?.(...args);
+        durability.onPublish(...args);
+        this.#proposals.onPublish(...args);
+        leases.onPublish(...args);
+        dependencies.onPublish?.(...args);
       },
       isEnd: dependencies.isEnd,
     });
@@ -189,7 +189,7 @@ export class SimulatedProcess {
     { log, anchor, decision }: SimulatedStart,
     reports: { tell(report: LogWriterReport | LogWriterBegun): void },
   ): SimulatedThread<LogWriterMessage> {
-    const keeper = new AnchorKeeper(
+    const keeper = new AnchorWriter(
       { lagMsMax: 100, lagEntriesMax: 10, strict: this.options.strictAnchor },
       { anchor, storage: log, clock: this.#process },
     );
@@ -238,7 +238,7 @@ export class SimulatedProcess {
         mayHaveAppliedUpTo,
         firstResponseId: BigInt(Math.floor(clock.now())) * 1_000_000n + 1n,
       },
-      { state, snapshots, holdMarkers: marks, crashes: NO_CRASHES, reports, clock, background, written },
+      { state, snapshots, holdMarkers: marks, crashDetector: NO_CRASHES, reports, clock, background, written },
     );
     return this.#createThread(applySpeed, this.dependencies.crashPoint.crossing("apply", failStop.actor(actor)));
   }
@@ -254,12 +254,12 @@ export class SimulatedProcess {
   }
 
   #createThread<M>(speed: ThreadSpeed, actor: Actor<M>): SimulatedThread<M> {
-    const { prng, isCalm: haveStallsEnded, isEnd } = this.dependencies;
+    const { prng, haveStallsEnded, isEnd } = this.dependencies;
     return new SimulatedThread<M>(speed, {
       actor,
       clock: this.#process,
       prng,
-      isCalm: haveStallsEnded,
+      haveStallsEnded,
       failed: (error) => void isEnd(error),
     });
   }
@@ -270,7 +270,7 @@ export class SimulatedProcess {
     const wiring = options.wire?.(start, () => this.node);
     const { memberId, name, configuration, limits = LARGE_LIMITS } = options;
     const { prng, subjects, connect, durability, removed, outdated, corrupt } = this.dependencies;
-    const { incarnation, hardState, promised } = decision;
+    const { incarnation, hardState, repairTarget: promised } = decision;
     const self = { id: memberId, name, peerUrls: [], clientUrls: [], role: "voter" as const };
     return new RaftNode(
       {
@@ -294,7 +294,7 @@ export class SimulatedProcess {
         autoHeal: options.healing !== undefined,
         placement: options.placement,
         witness: options.witness?.address,
-        healing: options.healing ?? { spareAfterMs: 60_000, perHourMax: 3 },
+        healing: options.healing ?? { spareAfterMs: 60_000, replacementsPerHourMax: 3 },
         publishBytesMax: limits.raft.appendBytesMax,
         autoCompaction: options.autoCompaction,
         snapshotBytesPerSecondMax: 1_000_000,
@@ -308,8 +308,8 @@ export class SimulatedProcess {
         ...wiring?.options,
       },
       {
-        transport: this.#process.over(connect()),
-        feedTransport: this.#process.over(connect()),
+        transport: this.#process.wrapTransport(connect()),
+        feedTransport: this.#process.wrapTransport(connect()),
         subjects,
         clock: this.#process,
         wallClock: () => this.#process.now(),

@@ -24,7 +24,7 @@ interface WatchedRange {
   readonly noPut: boolean;
   readonly noDelete: boolean;
   readonly progressNotify: boolean;
-  next: number;
+  nextRevision: number;
   record: WatchRecord | undefined;
   watchId: bigint | undefined;
 }
@@ -103,7 +103,7 @@ export class SimulatedWatchClient {
       noPut: randomChance(prng, 0.1),
       noDelete: randomChance(prng, 0.1),
       progressNotify: randomChance(prng, 0.5),
-      next: randomPick(prng, [0, 0, 1, 2, 5, 100]),
+      nextRevision: randomPick(prng, [0, 0, 1, 2, 5, 100]),
       record: undefined,
       watchId: undefined,
     };
@@ -155,7 +155,7 @@ export class SimulatedWatchClient {
       prevKv,
       noPut,
       noDelete,
-      start: watched.next,
+      start: watched.nextRevision,
       events: [],
       progress: [],
       isLast: false,
@@ -171,7 +171,7 @@ export class SimulatedWatchClient {
       progressNotify,
       fragment: false,
       watchId: 0n,
-      startRevision: watched.next as Revision,
+      startRevision: watched.nextRevision as Revision,
     });
   }
 
@@ -238,7 +238,7 @@ export class SimulatedWatchClient {
         return;
       }
       watched.record!.compactRevision = compactRevision;
-      watched.next = compactRevision;
+      watched.nextRevision = compactRevision;
       if (!this.#cancelling.has(watchId)) this.#create(watched);
       return;
     }
@@ -252,7 +252,7 @@ export class SimulatedWatchClient {
     if (create === "refused") return;
     create.watchId = watchId;
     create.record!.createdRevision = revision;
-    if (create.next === 0) create.next = revision + 1;
+    if (create.nextRevision === 0) create.nextRevision = revision + 1;
   }
 
   #onProgress(watchId: bigint, revision: number): void {
@@ -262,14 +262,14 @@ export class SimulatedWatchClient {
       if (watched.watchId === undefined || watched.record?.compactRevision !== undefined) continue;
       if (watchId === -1n && revision < watched.record!.start) continue;
       watched.record!.progress.push({ revision, after: watched.record!.events.length });
-      watched.next = Math.max(watched.next, revision + 1);
+      watched.nextRevision = Math.max(watched.nextRevision, revision + 1);
     }
   }
 
   #onEvent(watched: WatchedRange, event: mvccpb.Event.$Properties): void {
     const seen = toSeenEvent(event, this.#responses);
     watched.record!.events.push(seen);
-    watched.next = seen.revision + 1;
+    watched.nextRevision = seen.revision + 1;
   }
 }
 

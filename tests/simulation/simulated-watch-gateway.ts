@@ -62,7 +62,7 @@ export class SimulatedWatchGateway {
         clock: time,
         scheduler: time,
         answerAs: () => undefined,
-        newest: new NewestRevision(),
+        newestSeen: new NewestRevision(),
         prng,
         tracker,
         queries: new NodeQueries(transport, subjects),

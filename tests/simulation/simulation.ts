@@ -12,7 +12,7 @@ import { HistoryViolation, NotCheckedError } from "../consistency/checkers/viola
 import { checkWatches, type WatchRecord } from "../consistency/checkers/watches";
 import { toChanges } from "../consistency/workloads/store-messages";
 import { LISTS, Participants, SUBJECTS } from "./participants";
-import { areLevel, expectAgreement } from "./convergence";
+import { haveConverged, expectAgreement } from "./convergence";
 import { directFaults, randomDirectMode, directOptions, type DirectMode } from "./direct-mode";
 import { generateSchedule } from "./draw-schedule";
 import { CommitChecker } from "./commit-checker";
@@ -93,11 +93,11 @@ export class Simulation {
     const now = (): number => time.now();
     const quorums = new QuorumChecker({ now, subjects: SUBJECTS, commits });
     this.#observer = new ClusterObserver(now, commits, quorums, (key) => {
-      this.#rareStates.sometimes("a write used the margin beyond the quota");
+      this.#rareStates.record("a write used the margin beyond the quota");
       return this.#options.listsUseMargin && LISTS.includes(key);
     });
     const network = new MemoryNetwork(
-      { sentKept: REPLAY_BUFFER_MESSAGES, ...directOptions(direct) },
+      { replayBufferSize: REPLAY_BUFFER_MESSAGES, ...directOptions(direct) },
       { clock: time, scheduler: time, prng: randomStream(seed, "network") },
     );
     network.faults.setEverywhere(directFaults(direct));
@@ -112,8 +112,8 @@ export class Simulation {
       },
       voted: (...args) => commits.votes(...args),
       committed: (...args) => {
-        commits.committed(...args);
-        quorums.committed(...args);
+        commits.onCommitted(...args);
+        quorums.onCommitted(...args);
       },
       spaceAlarm: (index) => this.#spaceAlarms.add(index),
       quorums,
@@ -141,7 +141,7 @@ export class Simulation {
       reliesOnWitness: hasWitness && losesLogs,
       isProtected: () => this.#witness.isProtected(participants.members),
       gateways: ["g1", "g2"],
-      watching: participants.watching,
+      watchServices: participants.watchServices,
       operator: participants.operator,
       foreignCluster: (pick) => participants.foreignCluster(pick),
       join: (caller) => callers.get(caller)?.start(),
@@ -157,7 +157,7 @@ export class Simulation {
   }
 
   *#steps(): Steps {
-    const { initialMembers, watching, watchClients, disarmer, quotaSetter } = this.#participants;
+    const { initialMembers, watchServices: watching, watchClients, disarmer, quotaSetter } = this.#participants;
     for (const member of initialMembers) member.start();
     for (const process of watching) process.start();
     if (this.#options.quota?.alarmClearing === "manual") disarmer.start();
@@ -178,7 +178,7 @@ export class Simulation {
   *#advance(durationMs: number): Steps {
     for (let passed = 0; passed < durationMs; passed += 20) {
       this.#time.advance(20);
-      this.#observer.leaders(this.#participants.members);
+      this.#observer.checkLeaders(this.#participants.members);
       if (this.#options.hasWitness) this.#witness.check(this.#participants.members);
       yield;
     }
@@ -186,9 +186,9 @@ export class Simulation {
 
   /** Starts all members with this version, and ends the clients' work. */
   *#recover(): Steps {
-    const { members, watching, watchClients, writers } = this.#participants;
+    const { members, watchServices: watching, watchClients, writers } = this.#participants;
     if (this.#options.compacts) this.#compactLater();
-    for (const member of members) member.calm();
+    for (const member of members) member.endStalls();
     for (const process of [...members.filter(({ started }) => started), ...watching])
       if (!process.running) process.start();
     for (const [index, member] of members.entries())
@@ -223,14 +223,14 @@ export class Simulation {
       return witness?.address === "" || configuration.incoming.length % 2 === 1;
     };
     const endMs = this.#time.now() + FAULT_TOLERANCE_RETURN_MS;
-    while (!(this.#witness.isProtected(members) && areLevel(members)) || this.#witness.mayBeClaimedLate) {
+    while (!(this.#witness.isProtected(members) && haveConverged(members)) || this.#witness.mayBeClaimedLate) {
       if (members.some(needsNoWitnessKey)) return [];
       if (this.#time.now() > endMs) throw new HistoryViolation("the witness gives no reserve again");
       yield* this.#advance(100);
     }
     const half = pickHalf({ members, configuration: () => this.#witness.configuration }, this.seed);
     for (const member of half) member.crash(true);
-    this.#rareStates.sometimes("a half served alone in the end");
+    this.#rareStates.record("a half served alone in the end");
     yield* this.#advance(RECOVERY_MS / 3);
     return half;
   }
@@ -243,8 +243,8 @@ export class Simulation {
     const responded = (operation: Operation): void => {
       if (isOk(operation)) served += 1;
     };
-    for (const key of keys) client!.final({ kind: "range", key }, responded);
-    client!.final({ kind: "put", key: "end", value: "end" }, responded);
+    for (const key of keys) client!.finalCall({ kind: "range", key }, responded);
+    client!.finalCall({ kind: "put", key: "end", value: "end" }, responded);
     yield* this.#advance(RECOVERY_MS / 3);
     if (served !== keys.length + 1)
       throw new HistoryViolation(`the cluster does not serve requests again: ${served} answers`);
@@ -270,17 +270,17 @@ export class Simulation {
     disarmer.stop();
     // A snapshot in the smallest chunks, one at a time, takes longer than everything else.
     const endMs = this.#time.now() + AGREEMENT_MS;
-    while (!areLevel(members) && this.#time.now() < endMs) yield* this.#advance(RECOVERY_MS / 15);
+    while (!haveConverged(members) && this.#time.now() < endMs) yield* this.#advance(RECOVERY_MS / 15);
     // The time of the watchers starts now, because their fan-out may follow the member that was behind.
     do yield* this.#advance(RECOVERY_MS / 3);
-    while (!areLevel(members) && this.#time.now() < endMs);
+    while (!haveConverged(members) && this.#time.now() < endMs);
     const { compactRevision, revision } = this.#observer;
     expectAgreement(members, [Math.max(compactRevision, 1) as Revision, revision]);
   }
 
   /** Checks that the recorded histories were possible. */
   #checkHistories(): SimulationReport {
-    const { members, clients, listClients, holders, watchClients, writers } = this.#participants;
+    const { members, clients, listClients, leaseHolders: holders, watchClients, writers } = this.#participants;
     const { revisionTimes, leadersSeenAt, compactRevision, events } = this.#observer;
     const operations = writers.flatMap((caller) => caller.operations);
     const log = toChanges(events);

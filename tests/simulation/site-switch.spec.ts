@@ -17,7 +17,7 @@ async function twoSites(seed: number) {
   await cluster.healed();
   for (const name of SITES.s) cluster.addHost(name, "standby");
   await cluster.until("three standbys", () => standbysOf(cluster.membership!).length === 3);
-  await cluster.pass(3000);
+  await cluster.advance(3000);
   const operator = cluster.network.connect("operator");
   const order = (site: string): void => {
     const payload = encodeMembershipChangeRequest({
@@ -53,9 +53,9 @@ describe("a cluster with a standby site", () => {
         for (const host of cluster.hosts)
           if (victims.includes(host.name) || randomChance(prng, 0.2)) host.crash();
         cluster.time.advance(50 - (cluster.time.now() % 50));
-        await cluster.pass(randomPick(prng, [0, 3000]));
+        await cluster.advance(randomPick(prng, [0, 3000]));
         for (const host of cluster.hosts) host.start();
-        await cluster.pass(5000);
+        await cluster.advance(5000);
         await cluster.healed();
         expect([SITES.n, SITES.s]).toContainEqual(voters());
         expect(standbysOf(cluster.membership!)).toHaveLength(3);
@@ -70,12 +70,12 @@ describe("a cluster with a standby site", () => {
   it("gives a standby neither the place of a dead voter, nor a switch while its site is incomplete", async () => {
     const { cluster, order, voters } = await twoSites(1);
     await cluster.until("the preferred leader", () => cluster.leader?.name === "n2");
-    await cluster.pass(1000);
+    await cluster.advance(1000);
     const down = cluster.hosts.filter(({ name }) => ["n1", "s1"].includes(name));
     for (const host of down) host.crash();
-    await cluster.pass(20_000);
+    await cluster.advance(20_000);
     order("s");
-    await cluster.pass(5000);
+    await cluster.advance(5000);
     expect(voters()).toEqual(SITES.n);
     const lags = Object.fromEntries(
       Object.values(cluster.leader!.member!.node!.standbys).map(({ name, lag }) => [name, lag!]),

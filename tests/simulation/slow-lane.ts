@@ -29,7 +29,7 @@ export class SimulatedThread<M> implements ActorRef<M> {
       readonly clock: Clock;
       readonly prng: Prng;
       /** True if there are no more stalls. */
-      readonly isCalm: () => boolean;
+      readonly haveStallsEnded: () => boolean;
       /** A write failed, so the process must end. */
       readonly failed: (error: StorageWriteError) => void;
     },
@@ -85,7 +85,7 @@ export class SimulatedThread<M> implements ActorRef<M> {
 
   #turnMs(): number {
     const { turnMsMax, stallChance, stallMsMax } = this.speed;
-    const { prng, isCalm: haveStallsEnded } = this.dependencies;
+    const { prng, haveStallsEnded } = this.dependencies;
     if (stallChance > 0 && !haveStallsEnded() && randomChance(prng, stallChance))
       return randomInteger(prng, 1, stallMsMax);
     return randomInteger(prng, 0, turnMsMax * 1000) / 1000;

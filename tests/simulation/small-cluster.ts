@@ -71,7 +71,7 @@ export class SmallCluster {
   }
 
   /** Advances the time, and lets pending promises continue. */
-  async pass(durationMs: number): Promise<void> {
+  async advance(durationMs: number): Promise<void> {
     for (let passed = 0; passed < durationMs; passed += 50) {
       this.time.advance(50);
       await new Promise<void>((resolve) => setImmediate(resolve));
@@ -87,9 +87,9 @@ export class SmallCluster {
         { kind: "put", bytes },
         (outcome) => (acknowledged += Number(outcome.kind === "ok")),
       );
-      await this.pass(100);
+      await this.advance(100);
     }
-    await this.pass(3000);
+    await this.advance(3000);
     return acknowledged;
   }
 
@@ -126,7 +126,7 @@ export class SmallCluster {
       if (outcome.kind !== "ok") return;
       for (const { key } of etcdserverpb.RangeResponse.decode(outcome.bytes).kvs) keys.add(decodeUtf8(key!));
     });
-    await this.pass(2000);
+    await this.advance(2000);
     return keys;
   }
 
@@ -146,7 +146,7 @@ export class SmallCluster {
     });
   }
 
-  get effects(): number[] {
+  get effectHashes(): number[] {
     return this.members.flatMap((member) => member.node?.status().effectHash ?? []);
   }
 

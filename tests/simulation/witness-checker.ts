@@ -32,7 +32,7 @@ export class WitnessChecker {
 
   /** `member` has applied everything up to `index`. A leader applies each change before the next, so none is missed here. */
   applied(member: SimulatedMember, index: number, members: readonly SimulatedMember[]): void {
-    const { founded, configuration } = member.state!.stateMachine.membership;
+    const { isBootstrapped: founded, configuration } = member.state!.stateMachine.membership;
     if (index <= this.#appliedIndex || !founded) return;
     this.#appliedIndex = index;
     const before = toVoterSets(this.#configuration);
@@ -64,10 +64,10 @@ export class WitnessChecker {
   check(members: readonly SimulatedMember[]): void {
     const sets = toVoterSets(this.#configuration);
     const claimed = sets.filter((set) => this.#isClaimed(set));
-    if (claimed.length > 0) this.rareStates.sometimes("a half claimed the witness");
-    if (claimed.length > 1) this.rareStates.sometimes("both objects of a joint configuration were claimed");
+    if (claimed.length > 0) this.rareStates.record("a half claimed the witness");
+    if (claimed.length > 1) this.rareStates.record("both objects of a joint configuration were claimed");
     if (claimed.length > 0 && members.some(({ isRepairing }) => isRepairing))
-      this.rareStates.sometimes("the witness was claimed while a member was in repair");
+      this.rareStates.record("the witness was claimed while a member was in repair");
     const { incoming } = this.#configuration;
     const behind = members.find(
       (member) => incoming.includes(member.id) && member.counts.losses === 0 && !this.#startsWithChange(member),

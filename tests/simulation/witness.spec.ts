@@ -92,7 +92,7 @@ async function storm(cluster: HealingCluster): Promise<void> {
     const isHit = (): boolean => isAimed && cluster.membership !== membership;
     for (let steps = randomPick(prng, [1, 20, 80, 160]); steps > 0 && !isHit(); steps -= 1) {
       if (steps % 8 === 0) cluster.read();
-      await cluster.pass(50);
+      await cluster.advance(50);
     }
   }
   network.faults.clear();
@@ -113,7 +113,7 @@ describe("a simulated cluster with a witness", () => {
       for (let round = 0; round < 2; round += 1) {
         await storm(cluster);
         // A voter needs this long to notice a late claim, or an object that is gone.
-        await cluster.pass(12_000);
+        await cluster.advance(12_000);
         await untilProtected(cluster);
         if (!randomChance(prng, 0.3)) continue;
         const first = randomInteger(prng, 0, hosts.length / 2);
@@ -138,11 +138,11 @@ describe("a simulated cluster with a witness", () => {
     victim.crash();
     expect(await cluster.timeToWrite()).toBeLessThan(pauseMsMax);
     victim.start();
-    await cluster.pass(2000);
+    await cluster.advance(2000);
     expect(victim.member!.node!.witness.awaitsRenewal).toBe(true);
     await untilProtected(cluster);
     expect(victim.member!.node!.witness.awaitsRenewal).toBe(false);
-    await cluster.pass(1000);
+    await cluster.advance(1000);
     expect(cluster.witness.objects).toEqual([cluster.membership!.configuration.incomingObject]);
     await cluster.expectNothingLost();
   });
@@ -151,7 +151,7 @@ describe("a simulated cluster with a witness", () => {
     const cluster = await startCluster(1);
     const other = followerOf(cluster);
     cluster.network.disconnect(cluster.leader!.name);
-    await cluster.pass(3000);
+    await cluster.advance(3000);
     expect([cluster.leader?.name, witnessReport(other)?.state]).toEqual([other.name, "claimed"]);
     cluster.network.heal();
     await untilProtected(cluster);
@@ -165,7 +165,7 @@ describe("a simulated cluster with a witness", () => {
     await cluster.timeToWrite();
     second.crash();
     first.start();
-    await cluster.pass(20_000);
+    await cluster.advance(20_000);
     expect(cluster.leader).toBeUndefined();
     expect(witnessReport(first)).toMatchObject({ state: "claimed" });
     second.start();
@@ -180,12 +180,12 @@ describe("a simulated cluster with a witness", () => {
     const [leftOut, alone] = [followerOf(cluster), cluster.leader!];
     leftOut.crash();
     await cluster.timeToWrite();
-    await cluster.pass(5000);
+    await cluster.advance(5000);
     alone.crash();
     alone.member!.loseLog(6);
     for (const host of [alone, leftOut]) {
       host.start();
-      await cluster.pass(10_000);
+      await cluster.advance(10_000);
       expect([cluster.leader?.name, alone.member!.isRepairing]).toEqual([undefined, true]);
     }
   });
@@ -193,7 +193,7 @@ describe("a simulated cluster with a witness", () => {
   it("serves on while the store is down, and says so", async () => {
     const cluster = await startCluster(3);
     for (const { name } of cluster.hosts) cluster.witness.faults.set(name, "down");
-    await cluster.pass(11_000);
+    await cluster.advance(11_000);
     expect(await cluster.timeToWrite()).toBeLessThan(100);
     expect(witnessReport(cluster.leader!)).toMatchObject({ state: "unknown", failure: "the store is down" });
   });
@@ -211,7 +211,7 @@ describe("a simulated cluster with a witness", () => {
       const [victim, other] =
         role === "leader" ? [cluster.leader!, followerOf(cluster)] : [followerOf(cluster), cluster.leader!];
       cluster.witness.faults.set(victim.name, fault);
-      await cluster.pass(15_000);
+      await cluster.advance(15_000);
       expect(witnessReport(victim)?.state).not.toBe("open");
       expect(witnessReport(other)).toMatchObject({
         state: "unknown",
@@ -237,10 +237,10 @@ describe("a simulated cluster with a witness", () => {
       let stopped = 0;
       for (const host of role === "leader" ? both : both.toReversed()) {
         void host.member!.node!.prepareStop(2000).then(() => (host.crash(), (stopped += 1)));
-        await cluster.pass(laterMs);
+        await cluster.advance(laterMs);
       }
       await cluster.until("both to stop", () => stopped === 2);
-      await cluster.pass(1000);
+      await cluster.advance(1000);
       expect(cluster.witness.isOpen(cluster.membership!.configuration.incomingObject)).toBe(true);
     },
   );
@@ -255,7 +255,7 @@ describe("a simulated cluster with a witness", () => {
         for (const host of half) await stop(cluster, host);
         expect(await cluster.timeToWrite()).toBeLessThan(300);
         for (const host of half) host.start();
-        await cluster.pass(1000);
+        await cluster.advance(1000);
       }
       await untilProtected(cluster);
       await cluster.expectNothingLost();
@@ -266,7 +266,7 @@ describe("a simulated cluster with a witness", () => {
     const cluster = await startCluster(5);
     expect(await setWitnessAddress(cluster, OTHER_STORE)).toBe("");
     await untilProtected(cluster);
-    await cluster.pass(1000);
+    await cluster.advance(1000);
     expect(cluster.witness.objects).toEqual([expect.stringContaining(OTHER_STORE)]);
 
     const follower = followerOf(cluster);
@@ -276,7 +276,7 @@ describe("a simulated cluster with a witness", () => {
     follower.start();
     await untilProtected(cluster);
     expect(await setWitnessAddress(cluster, "")).toBe("");
-    await cluster.pass(5000);
+    await cluster.advance(5000);
     expect([cluster.witness.objects, witnessReport(cluster.leader!)]).toEqual([[], undefined]);
   });
 

@@ -17,12 +17,12 @@ import { encodeCommandBatch, encodeLeaderNotice, Subjects } from "@quorate/wire"
 import { MemorySnapshotStorage, MemoryStateDisks } from "../../libs/storage/testing/memory-snapshot-storage";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { WatchApi, type WatchApiDependencies } from "../../services/kv-gateway/src/api/watch/watch-api";
-import { committedEntry } from "../../services/raft-node/src/apply/committed-entries";
+import { decodeCommittedEntry } from "../../services/raft-node/src/apply/committed-entries";
 import { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 import type { NodeView } from "../../services/raft-node/src/messages/raft-messages";
 import { FeedServer } from "../../services/raft-node/src/watch-feed/feed-server";
 import { FeedSource } from "../../services/raft-node/src/watch-feed/feed-source";
-import { KeptHistory } from "../../services/raft-node/src/watch-feed/kept-history";
+import { RetainedHistory } from "../../services/raft-node/src/watch-feed/kept-history";
 import { Fanout } from "../../services/watch-fanout/src/fanout";
 import { countCopies } from "../harness/byte-copies";
 
@@ -52,7 +52,7 @@ function putOf({ stateMachine }: AppliedState, value: Uint8Array) {
     chain: 0,
     data: encodeCommandBatch([{ kind: "put", bytes }]),
   } as const;
-  return (batch: StateBatch) => stateMachine.apply([committedEntry(entry)], batch);
+  return (batch: StateBatch) => stateMachine.apply([decodeCommittedEntry(entry)], batch);
 }
 
 function put(state: AppliedState, value: Uint8Array) {
@@ -117,7 +117,7 @@ function watchedMember() {
   const connect = () => network.connect("member", exchange);
   const state = newState();
   const reports = { tell: () => undefined };
-  const feed = new FeedSource({ state, reports, kept: new KeptHistory(time) });
+  const feed = new FeedSource({ state, reports, retainedHistory: new RetainedHistory(time) });
   const { stateMachine } = state;
   const server = new FeedServer(
     { clusterId: 1n, memberId },
@@ -174,7 +174,7 @@ function watchedMember() {
       transport: connect(),
       tracker: { onLoss: () => undefined },
       answerAs: () => undefined,
-      newest: { ...stateMachine.position, record: () => undefined },
+      newestSeen: { ...stateMachine.position, record: () => undefined },
     } as unknown as WatchApiDependencies,
   ).open(
     { write: () => true, writeShared: (messages) => writer.writeShared(messages), fail: () => undefined },
@@ -199,7 +199,7 @@ function watchedMember() {
       const result = put(state, value);
       sent.length = 0;
       const copies = countCopies(counted, () => {
-        for (const report of feed.batch(before, result, term)) server.report(report);
+        for (const report of feed.encodeBatch(before, result, term)) server.handleReport(report);
         time.advance(10);
         writer.flush();
       });

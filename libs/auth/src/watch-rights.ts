@@ -21,7 +21,7 @@ export class WatchRights {
   constructor(private readonly identify: (access: AccessControl) => Caller | AccessErrorCode) {}
 
   /** Returns the user who owns the stream's watches, or `undefined` if authentication is off or the login is invalid. */
-  userUnder(access: AccessControl): string | undefined {
+  currentUser(access: AccessControl): string | undefined {
     if (!access.state.isEnabled) return undefined;
     const caller = this.#login ?? this.identify(access);
     return typeof caller === "string" ? undefined : caller.user;

@@ -1,10 +1,10 @@
 import { sampleBranch, minutes, sampleTarget } from "../testing/sample-histories";
 import { findSurroundingBackups } from "./access-point";
 import type { Manifest } from "./manifest";
-import { planRestore, type RestoreWish } from "./restore-plan";
+import { planRestore, type RestoreRequest } from "./restore-plan";
 
 /** The log indexes of the two sides. */
-function sides(backups: readonly Manifest[], target: RestoreWish["target"]) {
+function sides(backups: readonly Manifest[], target: RestoreRequest["target"]) {
   const found = findSurroundingBackups(planRestore(sampleTarget(backups), { target }), { target });
   return found && [found.earlier?.index, found.later.index];
 }

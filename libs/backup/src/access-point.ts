@@ -3,10 +3,10 @@ import { maxOf } from "@quorate/base";
 import { chainToEnd, restorableEnds, type BackupChain } from "./chain";
 import type { Manifest, RevisionTimestamp } from "./manifest";
 import { TIME_PRECISION_MS } from "./restore-doubts";
-import type { RestorePlan, RestoreWish } from "./restore-plan";
+import type { RestorePlan, RestoreRequest } from "./restore-plan";
 
 /** The backups just before and just after a restore point. */
-export interface AccessSides {
+export interface SurroundingBackups {
   /** `undefined` if no backup is older than the point. */
   readonly earlier: BackupChain | undefined;
   readonly later: BackupChain;
@@ -19,8 +19,8 @@ export interface AccessSides {
  */
 export function findSurroundingBackups(
   { history, point }: RestorePlan,
-  { target }: RestoreWish,
-): AccessSides | undefined {
+  { target }: RestoreRequest,
+): SurroundingBackups | undefined {
   const { revision, index, next } = point;
   const time = typeof target === "object" && "time" in target ? target.time : undefined;
   // The point may lie in what the history has inherited, or have been compacted away in its own backups.

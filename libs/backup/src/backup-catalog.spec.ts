@@ -62,7 +62,7 @@ describe("BackupCatalog", () => {
     const running = await scene.make(5, 0, 0xddn);
     await scene.catalog.refresh();
     expect(scene.ids).toEqual([former.id]);
-    scene.catalog.follow({ lineage: { clusterId: 0xddn, ancestors: [] }, branch: FIRST_BRANCH });
+    scene.catalog.setRunningCluster({ lineage: { clusterId: 0xddn, ancestors: [] }, branch: FIRST_BRANCH });
     expect(scene.ids).toEqual([running.id]);
   });
 });

@@ -13,16 +13,16 @@ interface CatalogEntry {
   readonly record: BackupRecord | undefined;
   readonly problem?: Problem | undefined;
   /** A fingerprint of the backup's blobs in the last listing. `undefined` for a backup that this process wrote and has not listed yet. */
-  signature?: string | undefined;
+  fingerprint?: string | undefined;
   /** The sizes of the blobs, if this process wrote the backup. */
-  readonly written?: PartSizes;
+  readonly writtenSizes?: PartSizes;
 }
 
 /** The views that are computed from the catalog's entries, and cached until an entry changes. */
 interface CatalogViews {
   readonly histories: readonly History<BackupRecord>[];
   historiesOfAllKeys?: readonly History<BackupRecord>[];
-  readonly own: History<BackupRecord> | undefined;
+  readonly ownHistory: History<BackupRecord> | undefined;
   readonly backups: readonly BackupRecord[];
   readonly newestRestorable: BackupRecord | undefined;
   readonly covered: ReadonlySet<BackupRecord>;
@@ -58,14 +58,14 @@ export class BackupCatalog {
     const others = views.problems.flatMap(({ unverified }) => unverified ?? []);
     if (others.length === 0) return views.histories;
     return (views.historiesOfAllKeys ??= groupIntoHistories(
-      [...views.histories.flatMap(({ made }) => made), ...others],
+      [...views.histories.flatMap(({ ownBackups: made }) => made), ...others],
       this.#running,
     ));
   }
 
   /** The history of the running cluster. Until `setRunningCluster` is called, the history that a restore would choose. */
-  get own(): History<BackupRecord> | undefined {
-    return this.#views.own;
+  get ownHistory(): History<BackupRecord> | undefined {
+    return this.#views.ownHistory;
   }
 
   /** The usable backups of `ownHistory`, without inherited ones, oldest first. */
@@ -107,7 +107,7 @@ export class BackupCatalog {
    *
    * @param running `undefined` if it is no longer known, because another agent backs it up.
    */
-  follow(running: RunningCluster | undefined): void {
+  setRunningCluster(running: RunningCluster | undefined): void {
     this.#running = running;
     this.#cachedViews = undefined;
   }
@@ -115,11 +115,11 @@ export class BackupCatalog {
   /** Adds a backup that was just made. */
   add(manifest: Manifest): void {
     const written = this.dependencies.repository.sizesOf(manifest);
-    this.#set(manifest.id, { record: toRecord(manifest), written });
+    this.#set(manifest.id, { record: toRecord(manifest), writtenSizes: written });
   }
 
   /** Records corruption that was found by reading a backup, and that a listing can't show. */
-  distrust(record: BackupRecord, error: Problem["error"]): void {
+  markUnusable(record: BackupRecord, error: Problem["error"]): void {
     const entry = this.#entries.get(record.id);
     if (entry !== undefined)
       this.#set(record.id, { ...entry, problem: { id: record.id, error, manifest: record } });
@@ -148,9 +148,9 @@ export class BackupCatalog {
       const entry = this.#entries.get(id);
       if (entry === undefined) return false;
       if (retriesUnreadable && entry.problem?.error.code === "backup-unreadable") return false;
-      if (entry.signature === undefined && entry.written !== undefined && isComplete(entry.written, listed))
-        entry.signature = listingFingerprint(listed);
-      return entry.signature === listingFingerprint(listed);
+      if (entry.fingerprint === undefined && entry.writtenSizes !== undefined && isComplete(entry.writtenSizes, listed))
+        entry.fingerprint = listingFingerprint(listed);
+      return entry.fingerprint === listingFingerprint(listed);
     };
     const { listing, manifests, problems } = await this.dependencies.repository.loadAll(() => false, isKnown);
     const newProblems = problems.filter(({ id }) => this.#entries.get(id)?.problem === undefined);
@@ -163,7 +163,7 @@ export class BackupCatalog {
         problem: { id, error, manifest: manifest && record, unverified: unverified && toRecord(unverified) },
       });
     }
-    for (const [id, entry] of loadedEntries) this.#set(id, { ...entry, signature: listingFingerprint(listing.get(id)!) });
+    for (const [id, entry] of loadedEntries) this.#set(id, { ...entry, fingerprint: listingFingerprint(listing.get(id)!) });
     this.#isLoaded = true;
     return newProblems;
   }
@@ -194,11 +194,11 @@ function computeViews(entries: readonly CatalogEntry[], running: RunningCluster 
       : branchesOf(histories, running.lineage).findLast(
           ({ branch }) => branch.rollbacks === running.branch.rollbacks,
         );
-  const backups = (own?.made ?? []).filter(({ id }) => !unusableIds.has(id));
+  const backups = (own?.ownBackups ?? []).filter(({ id }) => !unusableIds.has(id));
   const streams = new Set(own?.backups.map(({ stream }) => stream?.id));
   return {
     histories,
-    own,
+    ownHistory: own,
     backups,
     newestRestorable: [...chainLinksById(backups).values()].at(-1)?.backup,
     covered: new Set([...covered].filter(({ stream }) => streams.has(stream?.id))),

@@ -57,7 +57,7 @@ describe("a key file", () => {
     const key = await BackupKey.fromFile(file(name, content));
     const [first, former] = [0xab, 0xcd].map((fill) => new BackupKey(Buffer.alloc(32, fill)));
     expect([key.id, key.ids]).toEqual([first!.id, [first!.id, former!.id]]);
-    expect(key.withId(former!.id)!.derive("a")).toEqual(former!.derive("a"));
+    expect(key.findById(former!.id)!.derive("a")).toEqual(former!.derive("a"));
   });
 
   it.each<[string, string, number, RegExp]>([

@@ -1,6 +1,6 @@
 import { createHash, hkdfSync } from "node:crypto";
 import { stat } from "node:fs/promises";
-import { editedText, detectFileKind, messageOf } from "@quorate/base";
+import { decodeTextFile, detectFileKind, messageOf } from "@quorate/base";
 import { FileTooLargeError, readSmallFileAsync } from "@quorate/files";
 import { KeyFileError } from "./errors";
 
@@ -25,7 +25,7 @@ export class BackupKey {
    */
   constructor(
     bytes: Uint8Array,
-    private readonly former: readonly BackupKey[] = [],
+    private readonly formerKeys: readonly BackupKey[] = [],
   ) {
     if (bytes.length !== KEY_BYTES) throw new RangeError(`a key has ${KEY_BYTES} bytes`);
     this.#bytes = bytes;
@@ -62,7 +62,7 @@ export class BackupKey {
    */
   static fromContent(content: Buffer, path: string): BackupKey {
     if (content.length === KEY_BYTES) return new BackupKey(content);
-    const lines = editedText(content)
+    const lines = decodeTextFile(content)
       .split("\n")
       .map((line) => line.replace(/#.*/, "").trim());
     const [first, ...former] = lines
@@ -91,12 +91,12 @@ export class BackupKey {
 
   /** Its own id, and then those of the former keys. */
   get ids(): string[] {
-    return [this, ...this.former].map(({ id }) => id);
+    return [this, ...this.formerKeys].map(({ id }) => id);
   }
 
   /** Returns this key or a former one. */
-  withId(id: string): BackupKey | undefined {
-    return [this, ...this.former].find((key) => key.id === id);
+  findById(id: string): BackupKey | undefined {
+    return [this, ...this.formerKeys].find((key) => key.id === id);
   }
 
   /** Derives a key for one purpose. This key can't be computed from it. */

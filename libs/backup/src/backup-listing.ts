@@ -1,15 +1,15 @@
 /** What listings of the store tell about each backup, without reading it. */
 import {
-  FLOOR,
+  FLOOR_MARKER_PREFIX,
   segmentDirectoryPath,
   ID_PREFIXES,
-  numberText,
-  OPEN,
-  PARTS,
+  formatSequenceNumber,
+  OPEN_MARKERS_DIRECTORY,
+  BACKUP_PARTS,
   parseBackupName,
   SEGMENTS_DIRECTORY,
   type BackupName,
-  type Part,
+  type BackupPart,
 } from "./backup-names";
 import type { BlobInfo, BlobStore } from "./blobs/blob-store";
 import type { BlobUnreadableError } from "./blobs/errors";
@@ -17,13 +17,13 @@ import { inParallel } from "./in-parallel";
 import { CLUSTER_NAME } from "./manifest";
 
 /** The size of each blob of a backup, in bytes. `undefined` means that the backup has no such blob. */
-export type PartSizes = Readonly<Partial<Record<Part, number>>>;
+export type PartSizes = Readonly<Partial<Record<BackupPart, number>>>;
 
 /** The blobs in the directory of one backup. */
 export interface ListedBackup
-  extends Partial<Record<Part, BlobInfo>>, Pick<BackupName, "id" | "path" | "number"> {
+  extends Partial<Record<BackupPart, BlobInfo>>, Pick<BackupName, "id" | "path" | "number"> {
   /** Set if the directory can't be listed. */
-  refusal?: BlobUnreadableError;
+  listingError?: BlobUnreadableError;
 }
 
 /** A directory of segments, as a listing shows it. See `segment-directories.ts`. */
@@ -50,10 +50,10 @@ export interface ClusterListing {
 export async function listCluster(store: BlobStore, cluster: string): Promise<ClusterListing> {
   const markersByDirectory = new Map<string, BlobInfo[]>();
   const markersOf = (name: string): BlobInfo[] => markersByDirectory.getOrInsert(name.split("/")[2]!, []);
-  for await (const blob of store.list(`${cluster}/${OPEN}/`, (refusal) => markersOf(refusal.blob)))
+  for await (const blob of store.list(`${cluster}/${OPEN_MARKERS_DIRECTORY}/`, (refusal) => markersOf(refusal.blob)))
     markersOf(blob.name).push(blob);
   // In a store without delete markers a full listing is cheap, and finds a directory even if its marker blobs are lost.
-  if (store.hasNoMarkers === true)
+  if (store.hasNoDeleteMarkers === true)
     for await (const { name } of store.list(`${cluster}/${SEGMENTS_DIRECTORY}/`, (refusal) => markersOf(refusal.blob)))
       if (parseBackupName(name) !== undefined) markersOf(name);
   const listAll = (isMerged: boolean): Promise<ListedDirectory[]> =>
@@ -83,9 +83,9 @@ export async function listSegmentDirectory(
 ): Promise<ListedDirectory> {
   const prefix = `${cluster}/${segmentDirectoryPath(name)}`;
   const floors: BlobInfo[] = [];
-  for await (const blob of store.list(`${prefix}${FLOOR}`, () => undefined)) floors.push(blob);
-  const floor = Number(floors.at(-1)?.name.slice(prefix.length + FLOOR.length)) || 0;
-  const backups = await listBackups(store, prefix, `${prefix}${numberText(floor)}`);
+  for await (const blob of store.list(`${prefix}${FLOOR_MARKER_PREFIX}`, () => undefined)) floors.push(blob);
+  const floor = Number(floors.at(-1)?.name.slice(prefix.length + FLOOR_MARKER_PREFIX.length)) || 0;
+  const backups = await listBackups(store, prefix, `${prefix}${formatSequenceNumber(floor)}`);
   return { name, markers: [...openMarkers, ...floors], floor, backups };
 }
 
@@ -100,7 +100,7 @@ export async function listBackups(
     listed.getOrInsert(path, { id, path, number });
   const onUnreadable = (refusal: BlobUnreadableError): void => {
     const name = parseBackupName(refusal.blob);
-    if (name !== undefined) backupOf(name).refusal = refusal;
+    if (name !== undefined) backupOf(name).listingError = refusal;
   };
   for await (const blob of store.list(prefix, onUnreadable, { startAfter })) {
     const name = parseBackupName(blob.name);
@@ -111,12 +111,12 @@ export async function listBackups(
 
 /** Whether all blobs of a backup are there with their sizes, and nothing suggests that one can't be read. */
 export function isComplete(sizes: PartSizes, listed: ListedBackup): boolean {
-  return PARTS.every((part) => listed[part]?.bytes === sizes[part] && listed[part]?.mayBeUnreadable !== true);
+  return BACKUP_PARTS.every((part) => listed[part]?.bytes === sizes[part] && listed[part]?.mayBeUnreadable !== true);
 }
 
 /** Changes whenever the listing shows any change of the backup's blobs. */
 export function listingFingerprint(listed: ListedBackup): string {
-  return PARTS.map((part) => listed[part])
+  return BACKUP_PARTS.map((part) => listed[part])
     .map((blob) => blob && `${blob.bytes} ${blob.modifiedAt} ${blob.mayBeUnreadable === true}`)
     .join();
 }

@@ -9,14 +9,14 @@
 import { isBackupId } from "./manifest";
 
 /** Only backups of format 2 have the part `lineage`. */
-export const PARTS = ["data", "lineage", "manifest"] as const;
-export type Part = (typeof PARTS)[number];
+export const BACKUP_PARTS = ["data", "lineage", "manifest"] as const;
+export type BackupPart = (typeof BACKUP_PARTS)[number];
 
 /** Ids begin with the year. So these prefixes find all backups outside of `pieces`, and nothing in it. */
 export const ID_PREFIXES = ["1", "2"];
-export const OPEN = "open";
+export const OPEN_MARKERS_DIRECTORY = "open";
 export const SEGMENTS_DIRECTORY = "pieces";
-export const FLOOR = "floor-";
+export const FLOOR_MARKER_PREFIX = "floor-";
 
 const NUMBER_DIGITS = 4;
 const NAME =
@@ -29,13 +29,13 @@ export interface BackupName {
   readonly path: string;
   /** The backup's sequence number in a directory of segments. */
   readonly number: number | undefined;
-  readonly part: Part | undefined;
+  readonly part: BackupPart | undefined;
 }
 
 /** Splits the name of a backup's blob or directory; `undefined` for any other name. */
 export function parseBackupName(name: string): BackupName | undefined {
   const { cluster = "", path = "", number, id = "", last } = NAME.exec(name)?.groups ?? {};
-  const part = PARTS.find((known) => known === last);
+  const part = BACKUP_PARTS.find((known) => known === last);
   if (!isBackupId(id) || part !== last) return undefined;
   return { cluster, id, path, number: number === undefined ? undefined : Number(number), part };
 }
@@ -46,6 +46,6 @@ export function segmentDirectoryPath(directory: string): string {
 }
 
 /** Pads a sequence number with zeros, so that names sort in numeric order. */
-export function numberText(number: number): string {
+export function formatSequenceNumber(number: number): string {
   return `${number}`.padStart(NUMBER_DIGITS, "0");
 }

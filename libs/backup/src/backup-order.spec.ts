@@ -28,7 +28,7 @@ async function afterFailover(key?: BackupKey) {
   const restored = async (target: RestoreTarget): Promise<string> => {
     const { point } = await Promise.try(planRestore, await repository.list(), { target }).catch(
       (error: unknown) =>
-        error instanceof PointUnavailableError ? error.offers[0]! : Promise.reject(error as Error),
+        error instanceof PointUnavailableError ? error.alternatives[0]! : Promise.reject(error as Error),
     );
     const { chain, revision } = point;
     return `${chain[0]!.clusterId.toString(16)} ${revision}`;

@@ -11,7 +11,7 @@ export interface ClockJump<B> {
 const SKEW_MS = 60_000;
 
 /** Sorts the backups of one history, oldest first. The revision decides, because clocks can jump. */
-export function byAge(a: BackupRecord, b: BackupRecord): number {
+export function compareByAge(a: BackupRecord, b: BackupRecord): number {
   return (
     a.revision - b.revision ||
     a.appliedIndex - b.appliedIndex ||
@@ -25,7 +25,7 @@ export function byAge(a: BackupRecord, b: BackupRecord): number {
  *
  * @param backups The backups of one history, oldest first.
  */
-export function clockJumps<B extends BackupRecord>(backups: readonly B[]): ClockJump<B>[] {
+export function findClockJumps<B extends BackupRecord>(backups: readonly B[]): ClockJump<B>[] {
   return backups.flatMap((after, index) => {
     const before = backups[index - 1];
     return before === undefined || before.createdAt - after.createdAt <= SKEW_MS ? [] : [{ before, after }];

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { listed } from "../testing/blob-store.contract";
+import { listBlobs } from "../testing/blob-store.contract";
 import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { BackupKey } from "./backup-key";
 import { BackupRepository } from "./backup-repository";
@@ -76,7 +76,7 @@ describe.each([
     expect(await lineageOf(marked)).toEqual({ clusterId, mark: 5, ancestors: [] });
     expect(await lineageOf(plain)).toBeUndefined();
     expect(await repository.find(marked.id)).toEqual(marked);
-    expect(await listed(store, `north/${marked.id}`)).toHaveLength(2);
+    expect(await listBlobs(store, `north/${marked.id}`)).toHaveLength(2);
 
     for (const one of [plain, manifest, marked]) await repository.remove(one);
     const left = [];

@@ -4,7 +4,7 @@ import type { BlobStore } from "./blobs/blob-store";
 import { BlobMissingError, BlobStoreError, BlobUnreadableError } from "./blobs/errors";
 import type { BackupKey } from "./backup-key";
 import { listBackups, type ListedBackup, type PartSizes } from "./backup-listing";
-import { ID_PREFIXES, parseBackupName, type Part } from "./backup-names";
+import { ID_PREFIXES, parseBackupName, type BackupPart } from "./backup-names";
 import { decodeData, encodeData } from "./data-file";
 import {
   BackupCorruptError,
@@ -24,7 +24,7 @@ import {
   isBackupId,
   keyOfBackup,
   MANIFEST_BYTES_MAX,
-  notEncrypted,
+  notEncryptedError,
   type BackupEnd,
   type BackupHead,
   type BackupRecord,
@@ -73,7 +73,7 @@ export interface RepositoryContents {
 }
 
 /** Options for storing a backup. */
-export interface Storing {
+export interface StorageOptions {
   /** Skips reading a small backup back, so that it takes only two requests. The caller must verify it later. Implies `awaitsMerge`. */
   readonly isUrgent?: boolean;
   /** The backup will soon be merged and removed, so it goes into a directory of segments. */
@@ -131,7 +131,7 @@ export class BackupRepository {
    * @throws {BackupDamagedError} The data that was read back differs.
    */
   async write(
-    { awaitsMerge, ...head }: BackupHead & Storing,
+    { awaitsMerge, ...head }: BackupHead & StorageOptions,
     chunks: AsyncIterable<Uint8Array>,
     end: () => Promise<BackupEnd> | BackupEnd,
     progress: (progress: RepositoryProgress) => void = () => undefined,
@@ -149,7 +149,7 @@ export class BackupRepository {
   }
 
   async #write(
-    { isUrgent = false, encryption, ...head }: BackupHead & Storing & BackupRef,
+    { isUrgent = false, encryption, ...head }: BackupHead & StorageOptions & BackupRef,
     chunks: AsyncIterable<Uint8Array>,
     end: () => Promise<BackupEnd> | BackupEnd,
     progress: (progress: RepositoryProgress) => void,
@@ -204,7 +204,7 @@ export class BackupRepository {
     const histories = groupIntoHistories(contents.manifests.filter((manifest) => !covered.has(manifest)));
     const problems = contents.problems.filter(({ manifest }) => manifest === undefined || !covered.has(manifest));
     return {
-      manifests: histories.flatMap(({ made }) => made),
+      manifests: histories.flatMap(({ ownBackups: made }) => made),
       problems,
       histories,
       covered: [...covered],
@@ -231,7 +231,7 @@ export class BackupRepository {
       const emptyDirectories = directories.flatMap(({ name, floor, backups }) =>
         floor + backups.length === 0 ? name : [],
       );
-      const unfinished = [...listing].flatMap(([id, { manifest, refusal }]) =>
+      const unfinished = [...listing].flatMap(([id, { manifest, listingError: refusal }]) =>
         manifest || refusal ? [] : id,
       );
       for (const id of unfinished) listing.delete(id);
@@ -302,7 +302,7 @@ export class BackupRepository {
   ): AsyncGenerator<Uint8Array> {
     const { id, data, encryption } = manifest;
     const key = keyOfBackup(manifest, this.key);
-    if (encryption === undefined && key !== undefined) throw notEncrypted(id);
+    if (encryption === undefined && key !== undefined) throw notEncryptedError(id);
     if (encryption !== undefined && key === undefined)
       throw new BackupKeyError(id, "it is encrypted: give its key as --encryption-key-file");
     const counted = new HashingStream(
@@ -344,7 +344,7 @@ export class BackupRepository {
     await store.delete(this.#blobName(located, "manifest"));
     await store.delete(this.#blobName(located, "data"));
     if ((backup.formatVersion ?? BACKUP_FORMAT) <= 2) await store.delete(this.#blobName(located, "lineage"));
-    if (located.path !== undefined) this.#segmentDirectories.removed(located.path);
+    if (located.path !== undefined) this.#segmentDirectories.recordRemoval(located.path);
   }
 
   /**
@@ -352,8 +352,8 @@ export class BackupRepository {
    *
    * @throws {BlobStoreError}
    */
-  tidy(): Promise<void> {
-    return this.#segmentDirectories.tidy();
+  updateMarkers(): Promise<void> {
+    return this.#segmentDirectories.updateMarkers();
   }
 
   /**
@@ -376,12 +376,12 @@ export class BackupRepository {
       await store.delete(name);
       swept += 1;
     }
-    await this.#segmentDirectories.tidy(safeNow);
+    await this.#segmentDirectories.updateMarkers(safeNow);
     return swept;
   }
 
   async #load(listed: ListedBackup, wantsTimestamps: WantsTimestamps): Promise<LoadResult> {
-    const { id, path, refusal } = listed;
+    const { id, path, listingError: refusal } = listed;
     if (refusal) return { problem: { id, error: new BackupUnreadableError(id, refusal.why, refusal) } };
     let manifest: Manifest | undefined;
     try {
@@ -443,11 +443,11 @@ export class BackupRepository {
     if (data.mayBeUnreadable === true) for await (const _bytes of this.#readData(manifest)) return;
   }
 
-  #blobName({ id, path = id }: BackupRef, part: Part): string {
+  #blobName({ id, path = id }: BackupRef, part: BackupPart): string {
     return `${this.options.cluster}/${path}/${part}`;
   }
 
-  async #readSmallBlob(backup: BackupRef, part: Exclude<Part, "data">): Promise<Uint8Array> {
+  async #readSmallBlob(backup: BackupRef, part: Exclude<BackupPart, "data">): Promise<Uint8Array> {
     const chunks: Uint8Array[] = [];
     let bytes = 0;
     for await (const chunk of this.#readBlob(backup, part)) {
@@ -476,7 +476,7 @@ export class BackupRepository {
     }
   }
 
-  async *#readBlob(backup: BackupRef, part: Part): AsyncGenerator<Uint8Array> {
+  async *#readBlob(backup: BackupRef, part: BackupPart): AsyncGenerator<Uint8Array> {
     try {
       yield* this.dependencies.store.read(this.#blobName(backup, part));
     } catch (error) {

@@ -1,4 +1,4 @@
-import { clockJumps, byAge } from "./backup-order";
+import { findClockJumps, compareByAge } from "./backup-order";
 import { requireChain, chainTo } from "./chain";
 import { NoSuchBackupError } from "./errors";
 import type { Manifest } from "./manifest";
@@ -25,7 +25,7 @@ const second = sampleManifest({
   ],
 });
 const again = sampleManifest({ revision: 210, compactRevision: 160, createdAt: minutes(9), random: "0000000d" });
-const all = [again, second, full, first].toSorted(byAge);
+const all = [again, second, full, first].toSorted(compareByAge);
 const ids = (chain: readonly Manifest[]): string[] =>
   chain.map(({ random: _, ...manifest }: Manifest & { random?: string }) => manifest.id);
 
@@ -91,7 +91,7 @@ describe("chainTo", () => {
     const role = at(25, 41, keys, 110);
     const nightly = at(30, 60, undefined, 120);
     const user = at(35, 61, nightly, 120);
-    const manifests = [user, nightly, role, keys, sameAsLease, lease, password, base].toSorted(byAge);
+    const manifests = [user, nightly, role, keys, sameAsLease, lease, password, base].toSorted(compareByAge);
 
     it.each<[string, Parameters<typeof chainTo>[1], readonly Manifest[]]>([
       ["the last one as the newest", "newest", [nightly, user]],
@@ -144,11 +144,11 @@ describe("chainTo", () => {
   it("uses the highest revision as the newest, even if another clock was ahead", () => {
     const ahead = sampleManifest({ on: full, revision: 110, createdAt: minutes(1440), random: "00000020" });
     const newest = sampleManifest({ on: ahead, revision: 120, createdAt: minutes(10), random: "00000021" });
-    const manifests = [newest, ahead, full].toSorted(byAge);
+    const manifests = [newest, ahead, full].toSorted(compareByAge);
     expect(chainTo(manifests, "newest").revision).toBe(120);
     expect(chainTo(manifests, { time: minutes(11) }).revision).toBe(120);
     expect(chainTo(manifests, { time: minutes(5) }).revision).toBe(100);
-    expect(clockJumps(manifests)).toEqual([{ before: ahead, after: newest }]);
+    expect(findClockJumps(manifests)).toEqual([{ before: ahead, after: newest }]);
   });
 
   it("finds a time in a year of backups with hundreds of thousands of marks", () => {

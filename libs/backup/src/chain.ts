@@ -194,7 +194,7 @@ export function chainLinksById<B extends BackupRecord>(backups: readonly B[]): R
     for (const step of path.toReversed()) {
       const before = links.get(findParent(byId, step)?.id ?? "");
       if (step.parent === undefined || before !== undefined)
-        links.set(step.id, { backup: step, before, length: (before?.length ?? 0) + 1 });
+        links.set(step.id, { backup: step, previous: before, length: (before?.length ?? 0) + 1 });
     }
   }
   const completeLinks = backups.flatMap(({ id }) => links.get(id) ?? []);
@@ -211,7 +211,7 @@ function findParent<B extends BackupRecord>(byId: ReadonlyMap<string, B>, backup
 
 function linkToChain<B extends BackupRecord>(last: BackupLink<B>): readonly B[] {
   const chain: B[] = [];
-  for (let link: BackupLink<B> | undefined = last; link !== undefined; link = link.before)
+  for (let link: BackupLink<B> | undefined = last; link !== undefined; link = link.previous)
     chain.push(link.backup);
   return chain.reverse();
 }

@@ -1,17 +1,17 @@
-import { hasKept, withStart, type LoggedStart } from "./continuity";
+import { hasKeptEntries, appendStart, type LoggedStart } from "./continuity";
 
 /** Each start is its incarnation, its nonce and the end of the log. */
 type Start = readonly [number, number, number];
 const listOf = (starts: readonly Start[]): readonly LoggedStart[] =>
   starts.reduce<readonly LoggedStart[]>(
-    (list, [incarnation, nonce, index]) => withStart(list, { incarnation, nonce, index }),
+    (list, [incarnation, nonce, index]) => appendStart(list, { incarnation, nonce, index }),
     [],
   );
 
 /** The backup has entry 50, and each member was in its second start, with nonce 22. */
 function verdict(...members: (readonly Start[])[]): boolean | undefined {
   const starts = members.map((_, at) => ({ member: `${at}`, incarnation: 2, nonce: 22 }));
-  return hasKept({ appliedIndex: 50, starts }, new Map(members.map((one, at) => [`${at}`, listOf(one)])));
+  return hasKeptEntries({ appliedIndex: 50, starts }, new Map(members.map((one, at) => [`${at}`, listOf(one)])));
 }
 
 const FIRST: Start = [1, 11, 0];
@@ -40,6 +40,6 @@ describe("the starts of a member", () => {
   });
 
   it("prove nothing about a backup that names none", () => {
-    expect(hasKept({ appliedIndex: 50 }, new Map([["0", listOf(RUNS)]]))).toBeUndefined();
+    expect(hasKeptEntries({ appliedIndex: 50 }, new Map([["0", listOf(RUNS)]]))).toBeUndefined();
   });
 });

@@ -19,7 +19,7 @@ export const MEMBER_START = START.extend({ member: z.string().max(16) });
 export type MemberStart = Readonly<z.infer<typeof MEMBER_START>>;
 
 /** A state of a cluster, with the members that were running when it was read. */
-export interface SeenState {
+export interface ObservedState {
   readonly appliedIndex: number;
   readonly starts?: readonly MemberStart[] | undefined;
 }
@@ -27,7 +27,7 @@ export interface SeenState {
 const STARTS_MAX = 32;
 
 /** Adds a start to a member's list. A start that is missing from the list may have been a rollback, so the list then begins again. */
-export function withStart(starts: readonly LoggedStart[], start: LoggedStart): readonly LoggedStart[] {
+export function appendStart(starts: readonly LoggedStart[], start: LoggedStart): readonly LoggedStart[] {
   const isNext = starts.at(-1)?.incarnation === start.incarnation - 1;
   return [...(isNext ? starts : []), start].slice(-STARTS_MAX);
 }
@@ -38,8 +38,8 @@ export function withStart(starts: readonly LoggedStart[], start: LoggedStart): r
  * @param startsByMember The start lists of the members that respond, by their ids in hexadecimal.
  * @returns `undefined` if the lists prove neither.
  */
-export function hasKept(
-  { appliedIndex, starts = [] }: SeenState,
+export function hasKeptEntries(
+  { appliedIndex, starts = [] }: ObservedState,
   startsByMember: ReadonlyMap<string, readonly LoggedStart[]>,
 ): boolean | undefined {
   const verdicts = starts.map(({ member, incarnation, nonce }) => {

@@ -3,7 +3,7 @@ import { promisify } from "node:util";
 import { constants, zstdCompress, zstdDecompress } from "node:zlib";
 import type { BackupKey } from "./backup-key";
 import { BackupCorruptError, BackupFormatError, BackupKeyError } from "./errors";
-import { overlapped } from "./overlapped";
+import { mapAhead } from "./overlapped";
 
 /*
  * The format of a backup's data. Numbers are big endian.
@@ -56,7 +56,7 @@ interface Frame {
 interface CompressedFrame {
   readonly kind: number;
   readonly plainBytes: number;
-  readonly packed: Uint8Array;
+  readonly compressed: Uint8Array;
 }
 
 export interface DataFileOptions {
@@ -78,7 +78,7 @@ export async function* encodeData(
   const head = encodeHead(id, key !== undefined, salt);
   yield head;
   const sealer = new Sealer(head, key?.derive("data", salt));
-  for await (const frame of overlapped(toFrames(chunks), compressFrame, FRAMES_AHEAD)) yield sealer.seal(frame);
+  for await (const frame of mapAhead(toFrames(chunks), compressFrame, FRAMES_AHEAD)) yield sealer.seal(frame);
 }
 
 async function* toFrames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame> {
@@ -113,10 +113,10 @@ async function compressFrame({ kind, plain }: Frame): Promise<CompressedFrame> {
     chunkSize: compressedBytesMax(plain.length),
     params: { [constants.ZSTD_c_compressionLevel]: COMPRESSION_LEVEL },
   });
-  return { kind, plainBytes: plain.length, packed };
+  return { kind, plainBytes: plain.length, compressed: packed };
 }
 
-async function decompressFrame(id: string, { kind, plainBytes, packed }: CompressedFrame): Promise<Frame> {
+async function decompressFrame(id: string, { kind, plainBytes, compressed: packed }: CompressedFrame): Promise<Frame> {
   try {
     const plain = await decompress(packed, {
       maxOutputLength: Math.max(1, plainBytes),
@@ -153,7 +153,7 @@ export async function* decodeData(
   const sealer = new Sealer(head, key?.derive("data", salt));
   let frames = 0n;
   let bytes = 0n;
-  for await (const frame of overlapped(sealer.openAll(id, take), (compressed) => decompressFrame(id, compressed), FRAMES_AHEAD)) {
+  for await (const frame of mapAhead(sealer.openAll(id, take), (compressed) => decompressFrame(id, compressed), FRAMES_AHEAD)) {
     if (frame.kind === END_FRAME) {
       const { plain } = frame;
       const totalsMatch =
@@ -222,7 +222,7 @@ class Sealer {
     this.#chainHash = this.#headHash;
   }
 
-  seal({ kind, plainBytes, packed }: CompressedFrame): Uint8Array {
+  seal({ kind, plainBytes, compressed: packed }: CompressedFrame): Uint8Array {
     const sealed = this.key === undefined ? packed : this.#encrypt(this.key, kind, packed);
     const head = frameHead(kind, plainBytes, sealed.length);
     this.#advance(head, sealed);
@@ -252,7 +252,7 @@ class Sealer {
     this.#advance(head, sealed);
     if (!timingSafeEqual(chain, this.#chainHash)) throw new BackupCorruptError(id, "its data were changed");
     const packed = this.key === undefined ? sealed : this.#decrypt(id, this.key, kind, sealed, number);
-    return { kind, plainBytes, packed };
+    return { kind, plainBytes, compressed: packed };
   }
 
   #advance(head: Uint8Array, sealed: Uint8Array): void {

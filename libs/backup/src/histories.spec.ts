@@ -4,7 +4,7 @@ import type { Manifest } from "./manifest";
 
 /** For each history: its id, the revisions of its backups, and what else is known. */
 function sorted(backups: readonly Manifest[]): string[] {
-  return groupIntoHistories(backups).map(({ id, backups: own, isReplaced, rivals }) =>
+  return groupIntoHistories(backups).map(({ id, backups: own, isReplaced, concurrentHistories: rivals }) =>
     [
       id,
       own.map(({ revision }) => revision).join(),
@@ -70,7 +70,7 @@ describe("the histories of a target", () => {
       "a-2 2,3",
     ]);
     const running = { lineage: { ...A, ancestors: [] }, branch: FIRST_BRANCH };
-    expect(groupIntoHistories(early.map(bare), running).map(({ id, made }) => [id, made.length])).toEqual([
+    expect(groupIntoHistories(early.map(bare), running).map(({ id, ownBackups: made }) => [id, made.length])).toEqual([
       ["a-1", 3],
     ]);
   });

@@ -16,12 +16,12 @@ import { hexId, maxOf } from "@quorate/base";
 import {
   findAncestor,
   isSameCluster,
-  rankedBy,
+  sortTopologically,
   supersedes,
   type ClusterIdentity,
   type Lineage,
 } from "@quorate/lineage";
-import { byAge } from "./backup-order";
+import { compareByAge } from "./backup-order";
 import type { Branch, ForkPoint } from "./lineage";
 import type { BackupRecord } from "./manifest";
 import { findFirstOrigin, guessFork, oldestNoncesByCluster, timesWithoutBranch } from "./migrations/history-guesses";
@@ -33,7 +33,7 @@ export interface History<B extends BackupRecord> {
   /** The branch. Its `since` is `Infinity` before the first backup. */
   readonly branch: Branch;
   /** The backups that were made on this branch, oldest first. */
-  readonly made: readonly B[];
+  readonly ownBackups: readonly B[];
   /** The inherited backups, followed by `ownBackups`. */
   readonly backups: readonly B[];
   /** The history from which it has forked, and the last revision that they are known to share. */
@@ -43,7 +43,7 @@ export interface History<B extends BackupRecord> {
   /** Whether another history has replaced this one. If not, its cluster may still be running. */
   readonly isReplaced: boolean;
   /** The histories that ran at the same time as this one, and were never replaced. Only an operator can choose between them. */
-  readonly rivals: readonly History<B>[];
+  readonly concurrentHistories: readonly History<B>[];
 }
 
 /** The cluster that an agent backs up. It has a history even before its first backup. */
@@ -61,7 +61,7 @@ export function groupIntoHistories<B extends BackupRecord>(
   backups: readonly B[],
   running?: RunningCluster,
 ): History<B>[] {
-  const drafts = groupByBranch(backups.toSorted(byAge), running);
+  const drafts = groupByBranch(backups.toSorted(compareByAge), running);
   const inherited = new Set<MutableHistory<B>>();
   for (const history of drafts) inheritFromSource(history, drafts, inherited);
   const lastTimes = new Map(drafts.map((history) => [history, lastBackupTime(history)]));
@@ -79,11 +79,11 @@ export function groupIntoHistories<B extends BackupRecord>(
     !supersedes(second.lineage, first.lineage) &&
     spans
       .get(first)!
-      .some((a) => spans.get(second)!.some((b) => a.maker !== b.maker && a.from < b.to && b.from < a.to));
+      .some((a) => spans.get(second)!.some((b) => a.history !== b.history && a.from < b.to && b.from < a.to));
   for (const history of drafts)
-    history.rivals = drafts.filter((other) => !other.isReplaced && ranTogether(history, other));
+    history.concurrentHistories = drafts.filter((other) => !other.isReplaced && ranTogether(history, other));
   const newestFirst = drafts.toSorted((a, b) => lastTimes.get(b)! - lastTimes.get(a)!);
-  return rankedBy(newestFirst, isSuccessorOf).reverse();
+  return sortTopologically(newestFirst, isSuccessorOf).reverse();
 }
 
 /** Returns the branches of a cluster, the newest last. */
@@ -97,7 +97,7 @@ export function branchesOf<H extends History<BackupRecord>>(
 }
 
 /** The time of its last backup; `Infinity` for a running cluster that has none yet. */
-export function lastBackupTime({ made }: History<BackupRecord>): number {
+export function lastBackupTime({ ownBackups: made }: History<BackupRecord>): number {
   return maxOf([made.at(-1)?.createdAt ?? Infinity, ...timesWithoutBranch(made)]);
 }
 
@@ -152,12 +152,12 @@ function newHistory<B extends BackupRecord>(id: string, cluster: RunningCluster,
   return {
     id,
     ...cluster,
-    made: ownBackups,
+    ownBackups,
     backups: ownBackups,
     source: undefined,
     predecessors: new Set<History<B>>(),
     isReplaced: false,
-    rivals: [],
+    concurrentHistories: [],
   };
 }
 
@@ -177,12 +177,12 @@ function inheritFromSource<B extends BackupRecord>(history: MutableHistory<B>, a
     if (ancestor === history) return;
   history.source = { history: source, revision };
   const shared = source.backups.filter((backup) => backup.appliedIndex <= index && backup.revision <= revision);
-  history.backups = [...shared, ...history.made];
+  history.backups = [...shared, ...history.ownBackups];
 }
 
 /** Yields the histories from which this one may have forked, the nearest first. A more distant one is used if the nearer ones have no backups left. */
 function* sourcesOf<B extends BackupRecord>(
-  { lineage, branch, made }: MutableHistory<B>,
+  { lineage, branch, ownBackups: made }: MutableHistory<B>,
   all: MutableHistory<B>[],
 ): Generator<readonly [MutableHistory<B>, Omit<ForkPoint, "rollbacks">]> {
   const { origin, ancestors } = lineage;
@@ -200,7 +200,7 @@ function* sourcesOf<B extends BackupRecord>(
     const named = all.filter((candidate) => findAncestor({ ancestors: [ancestor] }, candidate.lineage) !== undefined);
     const source = named.toSorted((a, b) => a.branch.rollbacks - b.branch.rollbacks).at(-1);
     if (source === undefined || isSameCluster(source.lineage, lineage)) continue;
-    const fork = ancestor.fork ?? guessFork(ancestor, source.made, { since: branch.since, made });
+    const fork = ancestor.fork ?? guessFork(ancestor, source.ownBackups, { since: branch.since, made });
     if (fork !== undefined) yield [source, fork];
   }
 }
@@ -232,15 +232,15 @@ function replaces(
 function activePeriods<B extends BackupRecord>(
   history: History<B>,
   lastTimes: ReadonlyMap<History<B>, number>,
-): { readonly maker: History<B>; readonly from: number; readonly to: number }[] {
+): { readonly history: History<B>; readonly from: number; readonly to: number }[] {
   const spans =
-    history.made.length === 0
+    history.ownBackups.length === 0
       ? []
-      : [{ maker: history, from: history.branch.since, to: lastTimes.get(history)! }];
-  const inherited = new Set(history.backups.slice(0, history.backups.length - history.made.length));
+      : [{ history, from: history.branch.since, to: lastTimes.get(history)! }];
+  const inherited = new Set(history.backups.slice(0, history.backups.length - history.ownBackups.length));
   for (let source = history.source?.history; source !== undefined; source = source.source?.history) {
-    const last = source.made.findLast((backup) => inherited.has(backup));
-    if (last !== undefined) spans.push({ maker: source, from: source.branch.since, to: last.createdAt });
+    const last = source.ownBackups.findLast((backup) => inherited.has(backup));
+    if (last !== undefined) spans.push({ history: source, from: source.branch.since, to: last.createdAt });
   }
   return spans;
 }

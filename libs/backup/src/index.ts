@@ -4,7 +4,7 @@ export { BackupKey } from "./backup-key";
 export { listClusterNames } from "./backup-listing";
 export { parseBackupName } from "./backup-names";
 export { highestRevisionIn } from "./revision-jump";
-export { clockJumps } from "./backup-order";
+export { findClockJumps } from "./backup-order";
 export { BackupRepository, type RepositoryProblem, type RepositoryProgress } from "./backup-repository";
 export {
   requireChain,
@@ -30,7 +30,7 @@ export {
 } from "./errors";
 export { branchesOf, FIRST_BRANCH, groupIntoHistories, lastBackupTime, type History } from "./histories";
 export { inParallel } from "./in-parallel";
-export { judgeTarget, readJudged, type ListedTarget } from "./judge-target";
+export { planFromTarget, readWithFallback, type ListedTarget } from "./judge-target";
 export type { Branch } from "./lineage";
 export {
   BACKUP_FORMAT,
@@ -47,7 +47,7 @@ export {
   type StreamPosition,
 } from "./manifest";
 export { planMerge } from "./merge-plan";
-export { mergeBackups, readChain, readEnd } from "./pieces";
+export { mergeBackups, readChain, readLastOfChain } from "./pieces";
 export { chainInStream, isSameStream, type BackupLink } from "./stream";
 export { planDiscard, planExpiry, unusableBackupIds } from "./removal-plan";
 export { rememberedBackupsAt, toRememberedBackups } from "./remembered-backups";
@@ -61,7 +61,7 @@ export {
   planRestore,
   PointUnavailableError,
   type RestorePlan,
-  type RestoreWish,
+  type RestoreRequest,
 } from "./restore-plan";
 export { Timeline } from "./timeline";
 export type { RetentionPolicy } from "./retention";

@@ -4,11 +4,11 @@ import { NOON } from "../testing/sample-backups";
 import { SampleStream } from "../testing/sample-stream";
 import { findSurroundingBackups } from "./access-point";
 import type { BackupChain } from "./chain";
-import { judgeTarget } from "./judge-target";
+import { planFromTarget } from "./judge-target";
 import type { Manifest } from "./manifest";
 import { COARSE_TIMESTAMPS_MAX } from "./packed-marks";
 import { mergeBackups } from "./pieces";
-import { planRestore, PointUnavailableError, type RestorePlan, type RestoreWish } from "./restore-plan";
+import { planRestore, PointUnavailableError, type RestorePlan, type RestoreRequest } from "./restore-plan";
 import { isInStream } from "./stream";
 
 jest.mock("node:zlib", () =>
@@ -44,7 +44,7 @@ async function targetOf(merges: readonly (readonly Step[])[]) {
 
 /** All that a command does with a verdict, without the marks. */
 async function outcomeOf(
-  wish: RestoreWish,
+  wish: RestoreRequest,
   judge: () => RestorePlan | Promise<RestorePlan>,
 ): Promise<unknown> {
   const shown = (way: BackupChain | undefined): unknown =>
@@ -54,7 +54,7 @@ async function outcomeOf(
     const sides = findSurroundingBackups(plan, wish);
     return [plan.point, sides?.earlier, sides?.later].map(shown);
   } catch (error) {
-    const offers = error instanceof PointUnavailableError ? error.offers : [];
+    const offers = error instanceof PointUnavailableError ? error.alternatives : [];
     return [String(error), offers.map(({ point }) => shown(point))];
   }
 }
@@ -80,7 +80,7 @@ describe("judgeTarget", () => {
           if (part === "manifest") await store.delete(`north/${path}/data`);
         }
         const all = await repository.list();
-        const targets: RestoreWish["target"][] = [
+        const targets: RestoreRequest["target"][] = [
           ...["newest" as const, { time: NOON - 1e9 }, { revision: 1 }],
           ...pieces.flatMap(({ id, revision, createdAt }, at) =>
             [
@@ -91,7 +91,7 @@ describe("judgeTarget", () => {
           ),
         ];
         for (const wish of targets.map((target) => ({ target })))
-          expect(await outcomeOf(wish, async () => (await judgeTarget(repository, wish)).plan)).toEqual(
+          expect(await outcomeOf(wish, async () => (await planFromTarget(repository, wish)).plan)).toEqual(
             await outcomeOf(wish, () => planRestore(all, wish)),
           );
       }),
@@ -103,7 +103,7 @@ describe("judgeTarget", () => {
     const { repository, pieces } = await targetOf(Array.from({ length: 6 }, () => steady(10)));
     const { id, revision, createdAt } = pieces[25]!;
     for (const target of ["newest", { backup: id }, { revision }, { time: createdAt }] as const) {
-      const { contents } = await judgeTarget(repository, { target });
+      const { contents } = await planFromTarget(repository, { target });
       const whole = contents.manifests.filter(({ marks }) => marks.length > COARSE_TIMESTAMPS_MAX);
       expect(whole.length).toBeLessThanOrEqual(2);
     }
@@ -116,7 +116,7 @@ describe("judgeTarget", () => {
       for (const part of stored.slice(1)) await repository.remove(part);
       return await repository.find(backup);
     });
-    const { plan } = await judgeTarget(repository, { target: { revision: pieces[4]!.revision } });
+    const { plan } = await planFromTarget(repository, { target: { revision: pieces[4]!.revision } });
     expect(await stream.restore(plan.point)).toBe(pieces[4]!.appliedIndex);
   });
 });

@@ -6,15 +6,15 @@ import type { Manifest } from "./manifest";
 import { needsTimestamps } from "./needed-marks";
 import { COARSE_TIMESTAMPS_MAX } from "./packed-marks";
 import type { RememberedBackup } from "./restore-doubts";
-import { planRestore, PointUnavailableError, type RestorePlan, type RestoreWish } from "./restore-plan";
+import { planRestore, PointUnavailableError, type RestorePlan, type RestoreRequest } from "./restore-plan";
 
 export type ListedTarget = Awaited<ReturnType<BackupRepository["list"]>>;
 
 /** A restore plan, with the listing and the request from which it was made. */
-export interface Judged {
+export interface PlannedRestore {
   /** The listing. Only the backups around the restore point have all their timestamps. */
   readonly contents: ListedTarget;
-  readonly wish: RestoreWish;
+  readonly request: RestoreRequest;
   readonly plan: RestorePlan;
 }
 
@@ -27,12 +27,12 @@ const SEGMENT_WRITE_MS = 2000;
  * @param request If it is a function, it can choose the history after the target is listed.
  * @throws The errors of `planRestore` and `BackupRepository.list`.
  */
-export async function judgeTarget(
+export async function planFromTarget(
   repository: Pick<BackupRepository, "list" | "find">,
-  request: RestoreWish | ((contents: ListedTarget) => RestoreWish),
+  request: RestoreRequest | ((contents: ListedTarget) => RestoreRequest),
   remembered: readonly RememberedBackup[] = [],
   clock: Clock = systemClock,
-): Promise<Judged> {
+): Promise<PlannedRestore> {
   const idsNeedingTimestamps = new Set<string>();
   let unfinishedBefore: readonly string[] | undefined;
   for (;;) {
@@ -50,8 +50,8 @@ export async function judgeTarget(
       return lacking.length === 0 ? "none" : await loadTimestamps(repository, lacking);
     });
     if (planOrError === undefined) continue;
-    if (!(planOrError instanceof Error)) return { contents, wish: resolvedRequest, plan: planOrError };
-    const mayBeTransient = planOrError instanceof PointUnavailableError && planOrError.doubt?.mayPass === true;
+    if (!(planOrError instanceof Error)) return { contents, request: resolvedRequest, plan: planOrError };
+    const mayBeTransient = planOrError instanceof PointUnavailableError && planOrError.doubt?.mayBeTransient === true;
     if (!mayBeTransient || unfinishedBefore !== undefined) throw planOrError;
     // A running agent is nearly always writing a segment. Segments that it begins during the pause are newer than this request, and are ignored.
     unfinishedBefore = unfinished;
@@ -65,8 +65,8 @@ export async function judgeTarget(
  * @param onProblem Called for each such backup.
  * @throws As `planRestore` does, if no others lead there.
  */
-export async function readJudged<T>(
-  { contents, wish, plan }: Judged,
+export async function readWithFallback<T>(
+  { contents, request: wish, plan }: PlannedRestore,
   remembered: readonly RememberedBackup[] | undefined,
   work: (plan: RestorePlan) => Promise<T>,
   onProblem: (problem: RepositoryProblem) => void,
@@ -80,8 +80,8 @@ export async function readJudged<T>(
     const problem = { id: manifest.id, error, manifest };
     onProblem(problem);
     const updatedContents = { ...contents, problems: [...contents.problems, problem] };
-    const replanned = { contents: updatedContents, wish, plan: planRestore(updatedContents, wish, remembered) };
-    return await readJudged(replanned, remembered, work, onProblem);
+    const replanned = { contents: updatedContents, request: wish, plan: planRestore(updatedContents, wish, remembered) };
+    return await readWithFallback(replanned, remembered, work, onProblem);
   }
 }
 
@@ -94,14 +94,14 @@ type TimestampLoadResult = "none" | "added" | "failed";
  */
 async function planWithTimestamps(
   contents: ListedTarget,
-  request: RestoreWish,
+  request: RestoreRequest,
   remembered: readonly RememberedBackup[],
   loadMissing: (needed: readonly Manifest[]) => Promise<TimestampLoadResult>,
 ): Promise<RestorePlan | Error | undefined> {
   for (;;) {
     const planOrError = await Promise.try(planRestore, contents, request, remembered).catch(asError);
     let plans: readonly RestorePlan[] = [];
-    if (planOrError instanceof PointUnavailableError) plans = planOrError.offers;
+    if (planOrError instanceof PointUnavailableError) plans = planOrError.alternatives;
     else if (!(planOrError instanceof Error)) plans = [planOrError];
     const added = await loadMissing(contents.manifests.filter(needsTimestamps(request, contents, plans)));
     if (added !== "added") return added === "none" ? planOrError : undefined;

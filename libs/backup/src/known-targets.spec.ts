@@ -1,4 +1,4 @@
-import { fullsToRemember, hasLostBackups, isSameTarget, type TargetUser } from "./known-targets";
+import { fullsToRemember, hasLostBackups, isSameTarget, type TargetAccess } from "./known-targets";
 import { backupId, type BackupKind } from "./manifest";
 
 const idAt = (second: number, revision = second, kind: BackupKind = "full"): string =>
@@ -23,7 +23,7 @@ describe("a known target", () => {
     expect([hasLostBackups([], []), hasLostBackups([], [idAt(1)])]).toEqual([true, false]);
   });
 
-  it.each<[string, Partial<TargetUser>, Partial<TargetUser>, boolean]>([
+  it.each<[string, Partial<TargetAccess>, Partial<TargetAccess>, boolean]>([
     ["its agent in a new container", { agent: "m1" }, { agent: "m1", host: "other" }, true],
     ["an agent of another name", { agent: "m1" }, { agent: "m2" }, false],
     ["a command on its machine", { agent: "m1" }, {}, true],

@@ -20,7 +20,7 @@ export const KNOWN_TARGET = z.object({
 export type KnownTarget = Readonly<z.infer<typeof KNOWN_TARGET>>;
 
 /** A backup target, together with the process that accesses it. */
-export type TargetUser = Omit<KnownTarget, "fulls">;
+export type TargetAccess = Omit<KnownTarget, "fulls">;
 
 /** The name of every agent without `--name`. It therefore doesn't identify a machine. */
 export const DEFAULT_AGENT_NAME = "backup-agent";
@@ -31,7 +31,7 @@ export function isRemoteTarget(address: string): boolean {
 }
 
 /** Whether `user` must find the backups that were seen in `known`. An explicit agent name takes precedence over the host name, which changes with each new container. */
-export function isSameTarget(known: TargetUser, user: TargetUser): boolean {
+export function isSameTarget(known: TargetAccess, user: TargetAccess): boolean {
   if (known.target !== user.target) return false;
   if (isRemoteTarget(user.target)) return true;
   const areNamed = [known, user].every(({ agent }) => agent !== undefined && agent !== DEFAULT_AGENT_NAME);

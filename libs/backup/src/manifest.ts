@@ -5,7 +5,7 @@ import { BackupCorruptError, BackupFormatError, BackupKeyError } from "./errors"
 import { HISTORY_FIELDS, type BackupLineage } from "./lineage";
 import { upgradeManifest, type HistoryLabel } from "./migrations/upgrade-manifest";
 import { coarseTimestamps, NUMBERS_PER_TIMESTAMP, packTimestamps, unpackTimestamps, type RevisionTimestamp } from "./packed-marks";
-import { isSealed, sealed } from "./seal";
+import { isSealValid, appendSeal } from "./seal";
 
 export type BackupKind = "full" | "incremental";
 
@@ -164,7 +164,7 @@ export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): 
     { ...rest, lineage: lineage && { mark, ancestors, outlived, origin }, marks: packTimestamps(marks) },
     (_, value: unknown) => (typeof value === "bigint" ? hexId(value) : value),
   );
-  return sealed(body, key);
+  return appendSeal(body, key);
 }
 
 /**
@@ -184,12 +184,12 @@ export function decodeManifest(
   const newlineIndex = text.indexOf("\n");
   if (newlineIndex < 0 || !text.endsWith("\n")) throw new BackupCorruptError(name, "its manifest is cut short");
   const body = text.slice(0, newlineIndex);
-  const { steps, ...manifest } = parse(name, body);
+  const { timestampDeltas: steps, ...manifest } = parse(name, body);
   const { encryption } = manifest;
   // Otherwise somebody without the key could replace an encrypted backup by an unencrypted one.
-  if (encryption === undefined && key !== undefined) throw notEncrypted(name);
+  if (encryption === undefined && key !== undefined) throw notEncryptedError(name);
   const canAuthenticate = encryption === undefined || key !== undefined;
-  if (canAuthenticate && !isSealed(body, text.slice(newlineIndex + 1, -1), keyOfBackup(manifest, key)))
+  if (canAuthenticate && !isSealValid(body, text.slice(newlineIndex + 1, -1), keyOfBackup(manifest, key)))
     throw new BackupCorruptError(name, "its manifest was changed");
   if (manifest.id !== name) throw new BackupCorruptError(name, `its manifest is that of ${manifest.id}`);
   return wantsTimestamps(manifest, steps.length / NUMBERS_PER_TIMESTAMP)
@@ -203,7 +203,7 @@ export function keyOfBackup(
   keys: BackupKey | undefined,
 ): BackupKey | undefined {
   if (encryption === undefined || keys === undefined) return keys;
-  const key = keys.withId(encryption.keyId);
+  const key = keys.findById(encryption.keyId);
   if (key !== undefined) return key;
   throw new BackupKeyError(
     id,
@@ -212,14 +212,14 @@ export function keyOfBackup(
 }
 
 /** Returns the error for an unencrypted backup. With a key, only encrypted backups are accepted. */
-export function notEncrypted(name: string): BackupKeyError {
+export function notEncryptedError(name: string): BackupKeyError {
   return new BackupKeyError(
     name,
     "it is not encrypted, so the key does not vouch for it. To use a backup from before the key, leave the key out and name it with --backup. Or delete it",
   );
 }
 
-function parse(name: string, body: string): Manifest & { readonly steps: readonly number[] } {
+function parse(name: string, body: string): Manifest & { readonly timestampDeltas: readonly number[] } {
   let json: unknown;
   try {
     json = JSON.parse(body);
@@ -244,7 +244,7 @@ function parse(name: string, body: string): Manifest & { readonly steps: readonl
     throw new BackupCorruptError(name, "its manifest has no parent");
   return {
     ...rest,
-    steps: rest.marks,
+    timestampDeltas: rest.marks,
     marks: coarseTimestamps(rest.marks),
     ...(label && { label }),
     ...(lineage && { lineage: { ...lineage, clusterId: parseHexId(clusterId) } }),

@@ -9,16 +9,16 @@ const MEMORY = z.object({
   targets: z.array(KNOWN_TARGET).readonly(),
 });
 
-export type MemoryQuery = Readonly<z.infer<typeof QUERY>>;
-export type MemberMemory = Readonly<z.infer<typeof MEMORY>>;
+export type BackupMemoryQuery = Readonly<z.infer<typeof QUERY>>;
+export type MemberBackupMemory = Readonly<z.infer<typeof MEMORY>>;
 
 /** Parses a query. A malformed one counts as empty, so the member remembers nothing new. */
-export function parseMemoryQuery(json: string): MemoryQuery {
+export function parseBackupMemoryQuery(json: string): BackupMemoryQuery {
   return tryParse(QUERY, json) ?? {};
 }
 
 /** @returns `undefined` if the response is missing or malformed. */
-export function parseMemberMemory(json: string | undefined): MemberMemory | undefined {
+export function parseMemberBackupMemory(json: string | undefined): MemberBackupMemory | undefined {
   return json === undefined ? undefined : tryParse(MEMORY, json);
 }
 

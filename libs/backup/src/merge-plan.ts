@@ -22,7 +22,7 @@ export function planMerge<B extends BackupRecord>(backups: readonly B[]): readon
 }
 
 /** False if a backup is so large that no merge takes it. */
-export function isMergedAgain({
+export function willBeMergedAgain({
   stream,
   rowBytes,
 }: Pick<InStream<BackupRecord>, "stream" | "rowBytes">): boolean {

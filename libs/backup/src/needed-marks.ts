@@ -3,7 +3,7 @@ import { maxOf } from "@quorate/base";
 import { chainLinksById, SEGMENT_MATCH_MS } from "./chain";
 import { parseBackupId, type Manifest } from "./manifest";
 import { unusableBackupIds, type TargetContents } from "./removal-plan";
-import type { RestorePlan, RestoreWish } from "./restore-plan";
+import type { RestorePlan, RestoreRequest } from "./restore-plan";
 
 /** The tolerance around a target time. It has an extra second, because an id gives its segment's time only to the second. */
 const NEAR_MS = SEGMENT_MATCH_MS + 1000;
@@ -14,7 +14,7 @@ const NEAR_MS = SEGMENT_MATCH_MS + 1000;
  * @param plans The plans chosen or offered with the timestamps loaded so far. Call this again after each new plan.
  */
 export function needsTimestamps(
-  { target, revisionAtTime }: RestoreWish,
+  { target, revisionAtTime }: RestoreRequest,
   contents: TargetContents<Manifest>,
   plans: readonly RestorePlan[],
 ): (manifest: Manifest) => boolean {
@@ -40,7 +40,7 @@ export function needsTimestamps(
 function partlyRestorableIds(contents: TargetContents<Manifest>): Set<string> {
   const unusableIds = unusableBackupIds(contents);
   const links = contents.histories
-    .flatMap(({ made }) => [made, made.filter(({ id }) => !unusableIds.has(id))])
+    .flatMap(({ ownBackups: made }) => [made, made.filter(({ id }) => !unusableIds.has(id))])
     .flatMap((backups) => [...chainLinksById(backups).values()]);
   return new Set(
     links.flatMap(({ backup, oldestBase }) =>

@@ -1,4 +1,4 @@
-import { overlapped } from "./overlapped";
+import { mapAhead } from "./overlapped";
 
 async function* upTo(count: number, end?: Error): AsyncGenerator<number> {
   for (let at = 0; at < count; at += 1) yield at;
@@ -20,7 +20,7 @@ describe("overlapped", () => {
     let begun = 0;
     const seen: number[][] = [];
     const work = async (item: number): Promise<number> => ((begun += 1), item);
-    for await (const result of overlapped(upTo(5), work, 2)) seen.push([result, begun]);
+    for await (const result of mapAhead(upTo(5), work, 2)) seen.push([result, begun]);
     expect(seen).toEqual([
       [0, 3],
       [1, 4],
@@ -35,7 +35,7 @@ describe("overlapped", () => {
       if (item >= 2) throw new Error(`work ${item}`);
       return item;
     };
-    expect(await gather(overlapped(upTo(9), failing, 3))).toEqual([0, 1, "work 2"]);
-    expect(await gather(overlapped(upTo(2, new Error("items")), failing, 3))).toEqual([0, 1, "items"]);
+    expect(await gather(mapAhead(upTo(9), failing, 3))).toEqual([0, 1, "work 2"]);
+    expect(await gather(mapAhead(upTo(2, new Error("items")), failing, 3))).toEqual([0, 1, "items"]);
   });
 });

@@ -4,7 +4,7 @@
  *
  * @param aheadMax How many items are begun beyond the one that the reader waits for.
  */
-export async function* overlapped<Item, Result>(
+export async function* mapAhead<Item, Result>(
   items: AsyncIterable<Item>,
   work: (item: Item) => Promise<Result>,
   aheadMax: number,

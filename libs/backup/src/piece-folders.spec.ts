@@ -1,7 +1,7 @@
 import { mkdtempDisposable, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { listed } from "../testing/blob-store.contract";
+import { listBlobs } from "../testing/blob-store.contract";
 import { sampleEnd, sampleHead, NOON } from "../testing/sample-backups";
 import { SampleStream } from "../testing/sample-stream";
 import { VersionedBlobStore } from "../testing/versioned-blob-store";
@@ -40,13 +40,13 @@ class Scene {
     const { repository, catalog, stream } = this;
     await catalog.refresh();
     for (const backup of catalog.covered) await catalog.remove(backup);
-    await repository.tidy();
+    await repository.updateMarkers();
     for (let parts = planMerge(catalog.backups); parts.length > 0; parts = planMerge(catalog.backups))
       catalog.add(await mergeBackups(repository, parts, stream.nextIdSuffix()));
   }
 
   async names(prefix: string): Promise<string[]> {
-    return (await listed(this.store, `north/${prefix}`)).map(({ name }) => name);
+    return (await listBlobs(this.store, `north/${prefix}`)).map(({ name }) => name);
   }
 
   async newest(): Promise<number> {
@@ -74,7 +74,7 @@ describe("the directories of pieces", () => {
     expect(await scene.newest()).toBe(stream.state.index);
     const pieces = (await reader.list()).manifests.map((one) => one.stream!.pieces);
     expect(pieces.filter((count) => count > 1)).toEqual([3600, ...Array<number>(7).fill(60)]);
-    expect([store.markers.size, store.passedMarkers]).toEqual([2 * (67 * 60 + 60), 0]);
+    expect([store.markers.size, store.scannedMarkers]).toEqual([2 * (67 * 60 + 60), 0]);
   }, 60_000);
 
   it("are closed an hour after they were emptied, and their writer then begins another", async () => {
@@ -167,7 +167,7 @@ describe("the directories of pieces", () => {
     await scene.write(61);
     for (const piece of (await scene.repository.list()).manifests.slice(1, 30))
       await scene.repository.remove(piece);
-    await scene.repository.tidy();
+    await scene.repository.updateMarkers();
     rows.resolve();
     const written = await slow;
     expect((await scene.reader.list()).manifests).toContainEqual(written);

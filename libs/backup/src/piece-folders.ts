@@ -7,7 +7,7 @@
  */
 import { EMPTY_BYTES, maxOf } from "@quorate/base";
 import { listCluster, listSegmentDirectory, type ClusterListing, type ListedDirectory } from "./backup-listing";
-import { FLOOR, segmentDirectoryPath, numberText, OPEN } from "./backup-names";
+import { FLOOR_MARKER_PREFIX, segmentDirectoryPath, formatSequenceNumber, OPEN_MARKERS_DIRECTORY } from "./backup-names";
 import type { BlobStore } from "./blobs/blob-store";
 import { BlobExistsError } from "./blobs/errors";
 import { inParallel } from "./in-parallel";
@@ -21,7 +21,7 @@ interface OwnDirectory {
   readonly name: string;
   isOpen: boolean;
   /** The number of its next backup. */
-  next: number;
+  nextNumber: number;
   /** The number of segments in the backups that were stored in it. */
   segments: number;
 }
@@ -39,7 +39,7 @@ export class SegmentDirectories {
   /** The directories in which a backup is being written. */
   readonly #busy = new Set<string>();
   /** The directories of the last listing. `remaining` has the paths of their backups that this process hasn't removed since. */
-  #listed = new Map<string, { readonly directory: ListedDirectory; readonly left: Set<string>; floor: number }>();
+  #listed = new Map<string, { readonly directory: ListedDirectory; readonly remaining: Set<string>; floor: number }>();
   /** How often each directory was found ready to be closed. */
   readonly #idleRounds = new Map<string, number>();
 
@@ -55,12 +55,12 @@ export class SegmentDirectories {
     this.#listed = new Map(
       listing.directories.map((directory) => [
         directory.name,
-        { directory, left: new Set(directory.backups.map(({ path }) => path)), floor: directory.floor },
+        { directory, remaining: new Set(directory.backups.map(({ path }) => path)), floor: directory.floor },
       ]),
     );
     // Another agent may have closed a directory that never got a segment.
     for (const own of this.#writeDirectories.values()) own.isOpen &&= this.#listed.has(own.name);
-    for (const { name } of used) if (!this.#listed.get(name)?.left.size) this.#abandon(name);
+    for (const { name } of used) if (!this.#listed.get(name)?.remaining.size) this.#abandon(name);
     return listing;
   }
 
@@ -71,9 +71,9 @@ export class SegmentDirectories {
     const { name } = directory;
     this.#busy.add(name);
     try {
-      if (!directory.isOpen) await inParallel(OPEN_MARKERS, (marker) => this.#writeMarker(`${OPEN}/${name}/${marker}`));
+      if (!directory.isOpen) await inParallel(OPEN_MARKERS, (marker) => this.#writeMarker(`${OPEN_MARKERS_DIRECTORY}/${name}/${marker}`));
       directory.isOpen = true;
-      const written = await write(`${segmentDirectoryPath(name)}${numberText(directory.next++)}-${id}`);
+      const written = await write(`${segmentDirectoryPath(name)}${formatSequenceNumber(directory.nextNumber++)}-${id}`);
       directory.segments += segments;
       return written;
     } catch (error) {
@@ -85,8 +85,8 @@ export class SegmentDirectories {
   }
 
   /** Called when no blob of a backup is left. */
-  removed(path: string): void {
-    for (const { left } of this.#listed.values()) left.delete(path);
+  recordRemoval(path: string): void {
+    for (const { remaining: left } of this.#listed.values()) left.delete(path);
   }
 
   /**
@@ -95,11 +95,11 @@ export class SegmentDirectories {
    * @param now By the store's clock, in milliseconds since 1970. Default: the time of the newest blob in the directories.
    * @throws {BlobStoreError}
    */
-  async tidy(
+  async updateMarkers(
     now = maxOf([0, ...this.#listed.values().map(({ directory }) => lastChangeOf(directory))]),
   ): Promise<void> {
     await inParallel([...this.#listed.values()], async (listed) => {
-      const { directory, left } = listed;
+      const { directory, remaining: left } = listed;
       const first = directory.backups.find(({ path }) => left.has(path));
       const last = directory.backups.at(-1);
       if (last === undefined && now - lastChangeOf(directory) >= CLOSE_AFTER.ms)
@@ -108,7 +108,7 @@ export class SegmentDirectories {
       if (last === undefined) return;
       const floor = first?.number ?? last.number! + 1;
       if (floor <= listed.floor) return;
-      await this.#writeMarker(`${segmentDirectoryPath(directory.name)}${FLOOR}${numberText(floor)}`);
+      await this.#writeMarker(`${segmentDirectoryPath(directory.name)}${FLOOR_MARKER_PREFIX}${formatSequenceNumber(floor)}`);
       listed.floor = floor;
     });
   }
@@ -116,9 +116,9 @@ export class SegmentDirectories {
   /** Returns the directory for a new backup. A floor is right only if the backups of a directory are written one after the other, so a busy directory gets no second one. */
   #directoryFor(kind: DirectoryKind, id: string): OwnDirectory {
     const own = this.#writeDirectories.get(kind);
-    if (own && Math.max(own.segments, own.next) < SEGMENTS_PER_DIRECTORY && !this.#busy.has(own.name)) return own;
+    if (own && Math.max(own.segments, own.nextNumber) < SEGMENTS_PER_DIRECTORY && !this.#busy.has(own.name)) return own;
     const [time, , , random] = id.split("-");
-    const directory = { name: `${time}-${kind}-${random}`, isOpen: false, next: 0, segments: 0 };
+    const directory = { name: `${time}-${kind}-${random}`, isOpen: false, nextNumber: 0, segments: 0 };
     this.#writeDirectories.set(kind, directory);
     return directory;
   }

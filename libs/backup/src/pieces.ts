@@ -12,7 +12,7 @@ import {
   type Manifest,
   type RevisionTimestamp,
 } from "./manifest";
-import { isMergedAgain } from "./merge-plan";
+import { willBeMergedAgain } from "./merge-plan";
 import { Prefetcher } from "./prefetcher";
 import { incrementalsOf, endOf, isSameStream, type InStream } from "./stream";
 
@@ -57,7 +57,7 @@ export async function mergeBackups(
     rowBytes: sum("rowBytes"),
   };
   // It keeps the key of its parts, so that one key restores a whole chain.
-  const storageOptions = { encryption: last.encryption, awaitsMerge: isMergedAgain(merged) };
+  const storageOptions = { encryption: last.encryption, awaitsMerge: willBeMergedAgain(merged) };
   return await repository.write({ ...merged, ...storageOptions }, filterChunks(concatenateSegments(repository, parts)), () => merged);
 }
 
@@ -125,7 +125,7 @@ export function readChain(
 }
 
 /** Returns the chunks of the last backup or segment of a restore. They hold its members and users. */
-export function readEnd(
+export function readLastOfChain(
   repository: BackupRepository,
   { chain, index }: BackupChain<BackupRecord>,
 ): AsyncIterable<Uint8Array> {

@@ -52,7 +52,7 @@ export function planDiscard<B extends BackupRecord>(
 ): B[] {
   const staying = contents.histories.filter((history) => !discarded.includes(history));
   const kept = new Set(staying.flatMap(({ backups }) => backups));
-  const candidates = discarded.flatMap((history) => history.made);
+  const candidates = discarded.flatMap((history) => history.ownBackups);
   return withoutNeededParents(contents, new Set(candidates.filter((backup) => !kept.has(backup))));
 }
 
@@ -67,9 +67,9 @@ function protectionPredicate<B extends BackupRecord>(
   const protectedBackups = new Set(possiblyRunning.flatMap(({ backups }) => backups));
   // Only a recovery proves that its source is gone. The source of a restore or of an old disk may still run, and just have made no backup yet.
   for (let current = ownHistory; current.source !== undefined; current = current.source.history) {
-    const { lineage, made } = current.source.history;
+    const { lineage, ownBackups: made } = current.source.history;
     const isSourceGone = supersedes(current.lineage, lineage) || lastBackupTime(ownHistory) - current.branch.since > SOURCE_GONE_AFTER_MS;
-    if (!isSourceGone || ownHistory.made.length === 0) for (const backup of current.source.history.backups) protectedBackups.add(backup);
+    if (!isSourceGone || ownHistory.ownBackups.length === 0) for (const backup of current.source.history.backups) protectedBackups.add(backup);
     if (isSameCluster(current.lineage, lineage)) continue;
     // An idle site that a recovery has abandoned backs up the state of the fork, and would do so again after each removal.
     for (const backup of made) if (backup.createdAt > current.branch.since) protectedBackups.add(backup);
@@ -93,13 +93,13 @@ function protectionPredicate<B extends BackupRecord>(
 
 /** Returns `unwanted` without the backups that a remaining backup's chain needs, whether or not the unusable backups are counted. */
 function withoutNeededParents<B extends BackupRecord>(contents: TargetContents<B>, unwanted: Set<B>): B[] {
-  const all = contents.histories.flatMap(({ made }) => made);
+  const all = contents.histories.flatMap(({ ownBackups: made }) => made);
   const unusableIds = unusableBackupIds(contents);
   const staying = all.filter((backup) => !unwanted.has(backup));
   for (const links of [chainLinksById(all), chainLinksById(all.filter(({ id }) => !unusableIds.has(id)))]) {
     const seen = new Set<B>();
     for (const { id } of staying)
-      for (let link = links.get(id); link !== undefined && !seen.has(link.backup); link = link.before) {
+      for (let link = links.get(id); link !== undefined && !seen.has(link.backup); link = link.previous) {
         seen.add(link.backup);
         unwanted.delete(link.backup);
       }

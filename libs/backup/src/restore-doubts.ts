@@ -1,6 +1,6 @@
 /** Finds evidence that a planned restore would give another state than the one that was asked for. */
 import { maxOf } from "@quorate/base";
-import { clockJumps } from "./backup-order";
+import { findClockJumps } from "./backup-order";
 import { chainLinksById, type RestorePoint } from "./chain";
 import { groupIntoHistories, type History } from "./histories";
 import { parseBackupId, parseTimeOfName, type BackupRecord, type Manifest } from "./manifest";
@@ -32,13 +32,13 @@ export interface RememberedBackup {
 }
 
 /** Evidence that a later state exists than the one that can be restored. */
-export interface Doubt {
+export interface RestoreDoubt {
   /** A sentence without its period. */
   readonly why: string;
   /** The highest revision that the missing state can have; `Infinity` if that is unknown. */
-  readonly reach: number;
+  readonly highestRevision: number;
   /** Set if the evidence may be just a backup that is still being written. */
-  readonly mayPass?: boolean;
+  readonly mayBeTransient?: boolean;
 }
 
 /** A restore to a time may give the state of up to this many milliseconds earlier: agents poll once a second, and responses take time. */
@@ -53,9 +53,9 @@ export function findEvidenceOfLaterState(
   evidence: TargetEvidence,
   { head, point, isChosen }: { head: History<Manifest>; point: RestorePoint; isChosen: boolean },
   remembered: readonly RememberedBackup[],
-): Doubt | undefined {
+): RestoreDoubt | undefined {
   const { histories, problems, unfinished = [] } = evidence;
-  const listed = histories.flatMap(({ made }) => made);
+  const listed = histories.flatMap(({ ownBackups: made }) => made);
   const ids = new Set(listed.map(({ id }) => id));
   const highest = maxOf(listed.map(({ revision }) => revision));
   // Without its manifest a backup may be of any history. A clock may have been set back, so its revision counts too.
@@ -81,34 +81,34 @@ export function findEvidenceOfLaterState(
   const incomplete = isLastBackupKnown ? [] : unfinished.filter(mayBeLater);
   const missingBackup = findMissingBackup(evidence, remembered, isChosen ? head : undefined);
   const later = [...unreadable, ...withBrokenChain].map(({ id }) => id).concat(incomplete);
-  const highestRevision = maxOf([missingBackup?.reach ?? 0, ...later.map((id) => parseBackupId(id)!.revision)]);
+  const highestRevision = maxOf([missingBackup?.highestRevision ?? 0, ...later.map((id) => parseBackupId(id)!.revision)]);
   if (unreadable.length > 0)
-    return { reach: highestRevision, why: `A later state needs backup ${unreadable.at(-1)!.id}, which can't be read` };
+    return { highestRevision, why: `A later state needs backup ${unreadable.at(-1)!.id}, which can't be read` };
   if (withBrokenChain.length > 0) {
     const { revision } = withBrokenChain.at(-1)!;
     return {
-      reach: highestRevision,
+      highestRevision,
       why: `The backups reach revision ${revision}, but one that they need is missing or unfinished`,
     };
   }
-  if (missingBackup !== undefined) return { ...missingBackup, reach: highestRevision };
+  if (missingBackup !== undefined) return { ...missingBackup, highestRevision };
   const unrelatedBackup = isChosen ? undefined : findUnrelatedWithOtherKey(evidence, head);
   if (unrelatedBackup !== undefined) {
     const why = `Backup ${unrelatedBackup.id} has another key, and is of an unrelated cluster of this name. The newest cluster may have begun on an emptied disk`;
-    return { reach: Math.max(highestRevision, unrelatedBackup.revision), why };
+    return { highestRevision: Math.max(highestRevision, unrelatedBackup.revision), why };
   }
   const emptiedDirectory = isLastBackupKnown
     ? undefined
     : evidence.emptyDirectories?.find((name) => parseTimeOfName(name) > point.createdAt);
   if (emptiedDirectory !== undefined)
     return {
-      reach: Infinity,
+      highestRevision: Infinity,
       why: `The later pieces in ${emptiedDirectory} are lost, or were never finished`,
-      mayPass: true,
+      mayBeTransient: true,
     };
   if (incomplete.length === 0) return undefined;
   const why = `The later backup ${incomplete.at(-1)!} has no manifest: that is lost, or the backup is unfinished`;
-  return { reach: highestRevision, why, mayPass: true };
+  return { highestRevision, why, mayBeTransient: true };
 }
 
 /** Finds a backup of an unrelated cluster among those with another encryption key. A machine that was set up again after losing its disk may have got a new key too. */
@@ -118,9 +118,9 @@ function findUnrelatedWithOtherKey(
 ): BackupRecord | undefined {
   const unverified = problems.flatMap((problem) => problem.unverified ?? []);
   if (unverified.length === 0) return undefined;
-  const all = groupIntoHistories([...histories.flatMap(({ made }) => made), ...unverified]);
-  const own = all.find(({ made }) => made.includes(head.made[0]!))!;
-  return unrelatedTo(own, all).at(-1)?.made.at(-1);
+  const all = groupIntoHistories([...histories.flatMap(({ ownBackups: made }) => made), ...unverified]);
+  const own = all.find(({ ownBackups: made }) => made.includes(head.ownBackups[0]!))!;
+  return unrelatedHistories(own, all).at(-1)?.ownBackups.at(-1);
 }
 
 /**
@@ -132,11 +132,11 @@ export function findMissingBackup(
   { histories, problems }: TargetEvidence,
   remembered: readonly RememberedBackup[],
   only?: History<Manifest>,
-): Doubt | undefined {
+): RestoreDoubt | undefined {
   const others = problems.map(({ id }) => parseBackupId(id)!);
   const missing = remembered.find(({ revision, history, createdAt = 0 }) => {
     if (only !== undefined && (history ?? (only.isReplaced ? "" : only.id)) !== only.id) return false;
-    const backups = histories.filter(({ id }) => id === (history ?? id)).flatMap((candidate) => candidate.made);
+    const backups = histories.filter(({ id }) => id === (history ?? id)).flatMap((candidate) => candidate.ownBackups);
     // An unreadable backup from before the last one of that history is of another history.
     const since = Math.max(createdAt, history === undefined ? 0 : (backups.at(-1)?.createdAt ?? 0));
     return (
@@ -149,7 +149,7 @@ export function findMissingBackup(
   const { agent, revision } = missing;
   const why = `The agent ${agent} has backed up revision ${revision}, but this target lacks that backup. Look on the machine of that agent, or mount the share`;
   // The agent may have made more backups since its last report to a member.
-  return { why, reach: missing.createdAt === undefined ? Infinity : revision };
+  return { why, highestRevision: missing.createdAt === undefined ? Infinity : revision };
 }
 
 /** Says why `point` may not be the state at `time`. @param backups Of one history, oldest first. */
@@ -159,7 +159,7 @@ export function explainTimeAmbiguity(
   time: number,
 ): string | undefined {
   const targetTime = formatTime(time);
-  const jump = clockJumps(backups).find(
+  const jump = findClockJumps(backups).find(
     ({ before, after }) => after.createdAt <= time && time <= before.createdAt,
   );
   if (jump !== undefined)
@@ -173,7 +173,7 @@ export function explainTimeAmbiguity(
 }
 
 /** The histories that neither came before this one nor after it. One of them is the real cluster if this one began on an emptied disk. */
-export function unrelatedTo<H extends History<BackupRecord>>(chosen: H, histories: readonly H[]): H[] {
+export function unrelatedHistories<H extends History<BackupRecord>>(chosen: H, histories: readonly H[]): H[] {
   return histories.filter(
     (other) => other !== chosen && !chosen.predecessors.has(other) && !other.predecessors.has(chosen),
   );

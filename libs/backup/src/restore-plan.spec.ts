@@ -1,11 +1,11 @@
 import { sampleBranch, minutes, sampleTarget } from "../testing/sample-histories";
 import { BackupKeyError } from "./errors";
 import type { RememberedBackup, TargetEvidence } from "./restore-doubts";
-import { HistoryChoiceError, planRestore, PointUnavailableError, type RestoreWish } from "./restore-plan";
+import { HistoryChoiceError, planRestore, PointUnavailableError, type RestoreRequest } from "./restore-plan";
 
 function outcome(
   target: TargetEvidence,
-  wish: Partial<RestoreWish> = {},
+  wish: Partial<RestoreRequest> = {},
   ...known: RememberedBackup[]
 ): string {
   try {
@@ -14,7 +14,7 @@ function outcome(
   } catch (error) {
     if (error instanceof HistoryChoiceError) return "choose";
     if (error instanceof PointUnavailableError)
-      return ["offer", ...error.offers.map(({ point }) => point.revision)].join(" ");
+      return ["offer", ...error.alternatives.map(({ point }) => point.revision)].join(" ");
     throw error;
   }
 }

@@ -13,19 +13,19 @@ import {
 import { NoSuchBackupError } from "./errors";
 import type { History } from "./histories";
 import type { Manifest } from "./manifest";
-import { possibleLinks } from "./migrations/history-guesses";
+import { chainCandidates } from "./migrations/history-guesses";
 import { unusableBackupIds } from "./removal-plan";
 import {
   findEvidenceOfLaterState,
   explainTimeAmbiguity,
   findMissingBackup,
-  unrelatedTo,
-  type Doubt,
+  unrelatedHistories,
+  type RestoreDoubt,
   type RememberedBackup,
   type TargetEvidence,
 } from "./restore-doubts";
 
-export interface RestoreWish {
+export interface RestoreRequest {
   readonly target: RestoreTarget | { readonly backup: string };
   /** The id of a history. Only this history and its predecessors are then read. */
   readonly history?: string | undefined;
@@ -58,8 +58,8 @@ export class PointUnavailableError extends NoSuchBackupError {
   /** @param alternatives The nearest states that can be restored, oldest first. */
   constructor(
     why: string,
-    readonly offers: readonly RestorePlan[],
-    readonly doubt?: Doubt,
+    readonly alternatives: readonly RestorePlan[],
+    readonly doubt?: RestoreDoubt,
   ) {
     super(why);
   }
@@ -74,14 +74,14 @@ export class PointUnavailableError extends NoSuchBackupError {
  */
 export function planRestore(
   contents: TargetEvidence,
-  request: RestoreWish,
+  request: RestoreRequest,
   remembered: readonly RememberedBackup[] = [],
 ): RestorePlan {
   const { histories, problems } = contents;
   const { target } = request;
   const head = request.history === undefined ? histories.at(-1) : findHistory(histories, request.history);
   const isNamed = typeof target === "object" && "backup" in target;
-  const isListed = (id: string): boolean => histories.some(({ made }) => made.some((backup) => backup.id === id));
+  const isListed = (id: string): boolean => histories.some(({ ownBackups: made }) => made.some((backup) => backup.id === id));
   const namedProblem = isNamed ? problems.find(({ id }) => id === target.backup && !isListed(id)) : undefined;
   if (namedProblem !== undefined) throw namedProblem.error;
   const isChosen = request.history !== undefined;
@@ -109,7 +109,7 @@ export function planRestore(
         { history: request.history, target: { revision: request.revisionAtTime } },
         remembered,
       );
-    const alternatives = error instanceof PointUnavailableError ? error.offers : nearestTo(contents, candidates, target);
+    const alternatives = error instanceof PointUnavailableError ? error.alternatives : nearestTo(contents, candidates, target);
     throw new PointUnavailableError(
       withHints(error.message),
       alternatives.length > 0 ? alternatives : planNewestUsable(contents, candidates, Infinity),
@@ -131,7 +131,7 @@ function planNewest(
   const { histories } = contents;
   const head = scope[0]!;
   if (!isChosen) refuseConcurrentHistories(head, histories);
-  if (!isChosen && unrelatedTo(head, histories).length > 0)
+  if (!isChosen && unrelatedHistories(head, histories).length > 0)
     throw new HistoryChoiceError(
       "Unrelated clusters of this name have made backups. The newest may have begun on an emptied disk",
       histories,
@@ -164,7 +164,7 @@ function planPast(
   const history = historyOfPoint(histories, point);
   if (!isChosen && !head.predecessors.has(history)) refuseConcurrentHistories(history, histories);
   if ("revision" in target) {
-    const others = isChosen ? [] : unrelatedTo(history, histories);
+    const others = isChosen ? [] : unrelatedHistories(history, histories);
     if (others.some((other) => mayDifferAt(other, history, target.revision)))
       throw new HistoryChoiceError(
         `Unrelated clusters of this name have had a revision ${target.revision}`,
@@ -173,7 +173,7 @@ function planPast(
     return avoidUnusableBackups(contents, { point, history }, true);
   }
   const plan = avoidUnusableBackups(contents, { point, history });
-  const why = explainTimeAmbiguity(history.made, point, target.time);
+  const why = explainTimeAmbiguity(history.ownBackups, point, target.time);
   if (why === undefined) return plan;
   const { next } = point;
   const later = next && unlessMissing(() => planPast(contents, [history], true, { revision: next.revision }));
@@ -183,7 +183,7 @@ function planPast(
   );
 }
 
-function refuseConcurrentHistories({ rivals }: History<Manifest>, histories: readonly History<Manifest>[]): void {
+function refuseConcurrentHistories({ concurrentHistories: rivals }: History<Manifest>, histories: readonly History<Manifest>[]): void {
   if (rivals.length > 0)
     throw new HistoryChoiceError(
       "Several clusters of this name have made backups at the same time",
@@ -193,7 +193,7 @@ function refuseConcurrentHistories({ rivals }: History<Manifest>, histories: rea
 
 /** Whether `other` may have had other data at a revision of `history`. Two copies of one cluster share what they both inherit. */
 function mayDifferAt(other: History<Manifest>, history: History<Manifest>, revision: number): boolean {
-  const reached = other.made.at(-1)?.revision ?? 0;
+  const reached = other.ownBackups.at(-1)?.revision ?? 0;
   return (
     revision <= reached &&
     !history.backups.some((backup) => backup.revision >= revision && other.backups.includes(backup))
@@ -232,7 +232,7 @@ export function historyOfCluster(
   cluster: ClusterIdentity,
 ): History<Manifest> | undefined {
   const own = histories.filter(({ lineage }) => isSameCluster(lineage, cluster));
-  return own.at(-1)?.rivals.some((concurrent) => own.includes(concurrent)) === true ? undefined : own.at(-1);
+  return own.at(-1)?.concurrentHistories.some((concurrent) => own.includes(concurrent)) === true ? undefined : own.at(-1);
 }
 
 /** Returns the origin that the restored cluster must record, so that its own backups continue this history. */
@@ -241,9 +241,9 @@ export function originOf({ history: { lineage, branch }, point: { index, revisio
 }
 
 function planNamedBackup(scope: readonly History<Manifest>[], id: string): RestorePlan {
-  const exact = scope.filter(({ made }) => made.some((backup) => backup.id === id));
+  const exact = scope.filter(({ ownBackups: made }) => made.some((backup) => backup.id === id));
   const plans = (exact.length > 0 ? exact : scope).flatMap((history) => {
-    const chain = findChain(exact.length > 0 ? possibleLinks(scope) : history.made, id);
+    const chain = findChain(exact.length > 0 ? chainCandidates(scope) : history.ownBackups, id);
     return chain ? [{ history, point: { ...chain, time: chain.createdAt, next: undefined } }] : [];
   });
   // The id of a merged segment is matched only by its time and its revision, which another cluster may have too.
@@ -291,7 +291,7 @@ function mayHaveReusedRevision(head: History<Manifest>, other: History<Manifest>
 }
 
 /** The earliest time at which a history is known to have run. */
-function startTimeOf({ branch, made, lineage }: History<Manifest>): number {
+function startTimeOf({ branch, ownBackups: made, lineage }: History<Manifest>): number {
   const [source] = branch.rollbacks === 0 ? lineage.ancestors : [];
   const orderedAt = source?.fork === undefined ? undefined : source.replacedAt;
   return Math.min(branch.since, made[0]?.marks[0]?.time ?? Infinity, orderedAt ?? Infinity);
@@ -299,7 +299,7 @@ function startTimeOf({ branch, made, lineage }: History<Manifest>): number {
 
 /** Finds the restore point for a time. Before its first timestamp, a history had the data of its fork, without the later writes of its source. */
 function pointAt(
-  { made, source }: History<Manifest>,
+  { ownBackups: made, source }: History<Manifest>,
   target: Extract<RestoreTarget, { time: number }>,
 ): RestorePoint {
   if (source === undefined || timelineOf(made).at(target.time) !== undefined) return chainTo(made, target);
@@ -309,7 +309,7 @@ function pointAt(
 }
 
 function historyOfPoint(histories: readonly History<Manifest>[], { chain }: RestorePoint): History<Manifest> {
-  return histories.find(({ made }) => made.includes(chain.at(-1)!))!;
+  return histories.find(({ ownBackups: made }) => made.includes(chain.at(-1)!))!;
 }
 
 /**
@@ -322,7 +322,7 @@ function avoidUnusableBackups(contents: TargetEvidence, plan: RestorePlan, isByR
   const unusableIds = unusableBackupIds(contents);
   const bad = point.chain.find(({ id }) => unusableIds.has(id));
   if (bad === undefined) return plan;
-  const usable = history.made.filter(({ id }) => !unusableIds.has(id));
+  const usable = history.ownBackups.filter(({ id }) => !unusableIds.has(id));
   const restorable = chainLinksById(usable);
   const strategies = [
     () => findChain(usable, point.id),

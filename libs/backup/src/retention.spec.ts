@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import type { Manifest } from "./manifest";
-import { byAge } from "./backup-order";
+import { compareByAge } from "./backup-order";
 import { planRetention, type RetentionPlan, type RetentionPolicy } from "./retention";
 import { sampleManifest, NOON } from "../testing/sample-backups";
 
@@ -17,7 +17,7 @@ function aged(hours: number): Manifest {
 }
 
 const plan = (backups: readonly Manifest[], policy: RetentionPolicy, now = NOON): RetentionPlan<Manifest> =>
-  planRetention(backups.toSorted(byAge), policy, now);
+  planRetention(backups.toSorted(compareByAge), policy, now);
 
 function keptHours({ keep }: RetentionPlan<Manifest>): number[] {
   return keep.map(({ backup }) => (NOON - backup.createdAt) / HOUR);

@@ -93,7 +93,7 @@ export function planRetention<B extends BackupRecord>(
     }
   }
   for (const id of [...reasons.keys()])
-    for (let link = usable.get(id)?.before; link !== undefined; link = link.before) {
+    for (let link = usable.get(id)?.previous; link !== undefined; link = link.previous) {
       if (reasons.get(link.backup.id)?.has("needed") === true) break;
       keep(link.backup, "needed");
     }

@@ -2,11 +2,11 @@ import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import type { BackupKey } from "./backup-key";
 
 /** Returns a line of text, and a last line that authenticates it: a hash, or with a key an HMAC. */
-export function sealed(body: string, key: BackupKey | undefined): Uint8Array {
+export function appendSeal(body: string, key: BackupKey | undefined): Uint8Array {
   return Buffer.from(`${body}\n${seal(body, key)}\n`);
 }
 
-export function isSealed(body: string, line: string, key: BackupKey | undefined): boolean {
+export function isSealValid(body: string, line: string, key: BackupKey | undefined): boolean {
   const actual = Buffer.from(line);
   const expected = Buffer.from(seal(body, key));
   return actual.length === expected.length && timingSafeEqual(actual, expected);

@@ -13,7 +13,7 @@ export type SegmentEnd = Required<RevisionTimestamp>;
 /** A restorable backup and the one before it in its chain. */
 export interface BackupLink<B extends BackupRecord> {
   readonly backup: B;
-  readonly before: BackupLink<B> | undefined;
+  readonly previous: BackupLink<B> | undefined;
   /** The number of backups that a restore needs. */
   readonly length: number;
   /** In a stream: the oldest full backup from which this backup can be reached. Newer full backups may lie inside a merged backup, whose earlier segments still need this one. */
@@ -67,7 +67,7 @@ export function incrementalsOf<B extends BackupRecord>(stream: readonly B[]): B[
 /** The links of the restorable backups of one stream. @param stream From {@link groupByStream}, without covered backups. */
 export function linksInStream<B extends BackupRecord>(stream: readonly InStream<B>[]): BackupLink<B>[] {
   const fulls = stream.filter(({ kind }) => kind === "full");
-  const links: BackupLink<B>[] = fulls.map((backup) => ({ backup, before: undefined, length: 1 }));
+  const links: BackupLink<B>[] = fulls.map((backup) => ({ backup, previous: undefined, length: 1 }));
   let previous: BackupLink<B> | undefined;
   for (const backup of incrementalsOf(stream)) {
     const { sinceIndex } = backup.stream;
@@ -79,7 +79,7 @@ export function linksInStream<B extends BackupRecord>(stream: readonly InStream<
     if (before === undefined) continue;
     previous = {
       backup,
-      before,
+      previous: before,
       length: before.length + 1,
       oldestBase: previous?.oldestBase ?? fulls[first]!,
     };

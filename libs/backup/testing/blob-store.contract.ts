@@ -21,14 +21,14 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
       await using store = await open();
       for (const blob of ["b/2", "b/10/x", "b/1", "bb/1", "c"])
         await store.write(blob, streamOfChunks(Buffer.from(blob)));
-      expect((await listed(store, "b/")).map(({ name: each, bytes }) => [each, bytes])).toEqual([
+      expect((await listBlobs(store, "b/")).map(({ name: each, bytes }) => [each, bytes])).toEqual([
         ["b/1", 3],
         ["b/10/x", 6],
         ["b/2", 3],
       ]);
-      expect((await listed(store, "b")).map((each) => each.name)).toEqual(["b/1", "b/10/x", "b/2", "bb/1"]);
-      expect(await listed(store, "")).toHaveLength(5);
-      expect(await listed(store, "nothing/")).toEqual([]);
+      expect((await listBlobs(store, "b")).map((each) => each.name)).toEqual(["b/1", "b/10/x", "b/2", "bb/1"]);
+      expect(await listBlobs(store, "")).toHaveLength(5);
+      expect(await listBlobs(store, "nothing/")).toEqual([]);
     });
 
     it("stores an urgent blob like any other", async () => {
@@ -38,8 +38,8 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
       });
       expect(info).toMatchObject({ name: "a/b", bytes: 6 });
       expect((await contentOf(store, "a/b")).toString()).toBe("urgent");
-      expect(await listed(store, "")).toEqual([{ ...info, modifiedAt: expect.any(Number) as number }]);
-      expect(store.trouble).toBeUndefined();
+      expect(await listBlobs(store, "")).toEqual([{ ...info, modifiedAt: expect.any(Number) as number }]);
+      expect(store.retryReason).toBeUndefined();
     });
 
     it("never replaces a blob", async () => {
@@ -56,7 +56,7 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
         throw new RangeError("the source is gone");
       };
       await expect(store.write("half", failing())).rejects.toThrow("the source is gone");
-      expect(await listed(store, "")).toEqual([]);
+      expect(await listBlobs(store, "")).toEqual([]);
       await store.write("half", streamOfChunks(Buffer.from("whole")));
       expect((await contentOf(store, "half")).toString()).toBe("whole");
     });
@@ -68,7 +68,7 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
       await store.delete("there");
       await store.delete("there");
       await expect(contentOf(store, "there")).rejects.toThrow(BlobMissingError);
-      expect(await listed(store, "")).toEqual([]);
+      expect(await listBlobs(store, "")).toEqual([]);
     });
 
     it.each([
@@ -97,7 +97,7 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
       await using store = await open();
       await store.write("kept/x", streamOfChunks(Buffer.from("x")));
       expect(await store.sweep(0, "kept", () => true)).toBe(0);
-      expect(await listed(store, "")).toHaveLength(1);
+      expect(await listBlobs(store, "")).toHaveLength(1);
     });
   });
 }
@@ -112,7 +112,7 @@ export async function contentOf(store: BlobStore, name: string): Promise<Buffer>
   return Buffer.concat(parts);
 }
 
-export async function listed(
+export async function listBlobs(
   store: BlobStore,
   ...request: Parameters<BlobStore["list"]>
 ): Promise<BlobInfo[]> {

@@ -3,13 +3,13 @@ import { createServer, request, type IncomingMessage, type ServerResponse } from
 import type { AddressInfo } from "node:net";
 
 /** A fault to inject into a request. `lost` forwards the request and then breaks the connection. `cut` breaks it in the middle of the response. */
-export type Trouble = "hang" | "reset" | "busy" | "failing" | "lost" | "cut";
-export const TROUBLES: readonly Trouble[] = ["hang", "reset", "busy", "failing", "lost", "cut"];
+export type ProxyFault = "hang" | "reset" | "busy" | "failing" | "lost" | "cut";
+export const PROXY_FAULTS: readonly ProxyFault[] = ["hang", "reset", "busy", "failing", "lost", "cut"];
 
-export interface TroubledProxy extends AsyncDisposable {
+export interface FaultyProxy extends AsyncDisposable {
   readonly url: string;
   /** The number of injected faults of each kind. */
-  readonly seen: ReadonlyMap<Trouble, number>;
+  readonly faultCounts: ReadonlyMap<ProxyFault, number>;
   /** From now on no request is answered. */
   hang(): void;
 }
@@ -20,11 +20,11 @@ export interface TroubledProxy extends AsyncDisposable {
  * @param server The address of the server: `http://127.0.0.1:9000`.
  * @param faults The kinds of fault to inject.
  */
-export async function startTroubledProxy(
+export async function startFaultyProxy(
   server: string,
-  faults: readonly Trouble[] = TROUBLES,
-): Promise<TroubledProxy> {
-  const faultCounts = new Map<Trouble, number>();
+  faults: readonly ProxyFault[] = PROXY_FAULTS,
+): Promise<FaultyProxy> {
+  const faultCounts = new Map<ProxyFault, number>();
   let requests = 0;
   let isDead = false;
   const proxy = createServer((received, response) => {
@@ -38,7 +38,7 @@ export async function startTroubledProxy(
   await new Promise<void>((resolve) => void proxy.listen(0, "127.0.0.1", resolve));
   return {
     url: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
-    seen: faultCounts,
+    faultCounts,
     hang: () => void (isDead = true),
     [Symbol.asyncDispose]: () =>
       new Promise((resolve) => {
@@ -52,7 +52,7 @@ async function handleRequest(
   server: string,
   received: IncomingMessage,
   response: ServerResponse,
-  fault: Trouble | undefined,
+  fault: ProxyFault | undefined,
 ): Promise<void> {
   if (fault === "reset") return void received.destroy();
   const body = await contentOf(received);

@@ -4,7 +4,7 @@ import { MemoryBlobStore } from "./memory-blob-store";
 /** Keeps a delete marker for each removed blob, as a bucket with versioning does, and counts those that its listings pass. */
 export class VersionedBlobStore extends MemoryBlobStore {
   readonly markers = new Set<string>();
-  passedMarkers = 0;
+  scannedMarkers = 0;
 
   override async delete(name: string): Promise<void> {
     await super.delete(name);
@@ -21,7 +21,7 @@ export class VersionedBlobStore extends MemoryBlobStore {
       if (!name.startsWith(prefix) || name <= startAfter || (skipped && name.startsWith(skipped))) continue;
       const blob = blobs.get(name);
       const slash = name.indexOf("/", prefix.length);
-      if (blob === undefined) this.passedMarkers += 1;
+      if (blob === undefined) this.scannedMarkers += 1;
       else if (foundDirectory === undefined || slash < 0) yield blob;
       else {
         skipped = name.slice(0, slash + 1);

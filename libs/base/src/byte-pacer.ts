@@ -19,7 +19,7 @@ export class BytePacer {
    * @param bytes The size of the step. Negative to correct an earlier step that was smaller than charged.
    * @param msMin The least delay that the step causes, however few bytes it has.
    */
-  count(bytes: number, now: Instant, msMin = -Infinity): void {
+  charge(bytes: number, now: Instant, msMin = -Infinity): void {
     this.#dueAt = Math.max(this.#dueAt + Math.max((1000 * bytes) / this.bytesPerSecond, msMin), now);
   }
 

@@ -3,7 +3,7 @@ import {
   afterPrefix,
   binaryString,
   binaryStringToBytes,
-  compactLast,
+  compactLastChunk,
   compareBytes,
   concatBytes,
   copyBytes,
@@ -96,7 +96,7 @@ describe("compactLast", () => {
         const pieces: Uint8Array[] = [];
         for (const piece of sent) {
           pieces.push(piece);
-          compactLast(pieces);
+          compactLastChunk(pieces);
         }
         const whole = Buffer.concat(pieces);
         expect(whole.equals(Buffer.concat(sent))).toBe(true);

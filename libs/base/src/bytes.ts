@@ -80,7 +80,7 @@ const SMALL_CHUNK_BYTES = 1024;
 const GROWABLE_CHUNKS = new WeakSet<Uint8Array>();
 
 /** Merges or copies the last of `chunks`, so that it takes little memory while the rest of a message arrives. The sender controls the sizes: a chunk may be one byte, and may still keep a whole read buffer of the socket alive. */
-export function compactLast(chunks: Uint8Array[]): void {
+export function compactLastChunk(chunks: Uint8Array[]): void {
   const previous = chunks.at(-2);
   const last = chunks.at(-1);
   if (last === undefined) return;

@@ -13,7 +13,7 @@ export class ChunkPool {
   }
 
   /** @param chunk A buffer from {@link take}. The caller must not use it afterwards. */
-  giveBack(chunk: Buffer): void {
+  release(chunk: Buffer): void {
     if (this.#free.length < FREE_CHUNKS_MAX) this.#free.push(chunk);
   }
 }

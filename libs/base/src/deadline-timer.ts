@@ -10,11 +10,11 @@ export class DeadlineTimer {
 
   constructor(
     private readonly clock: Clock,
-    private readonly expired: () => void,
+    private readonly onExpiry: () => void,
   ) {}
 
   /** Makes the timer fire by `deadline` at the latest, but not sooner than `spacingMs` from now, so that close deadlines share a callback. */
-  setBy(deadline: Instant, spacingMs = 0): void {
+  fireBy(deadline: Instant, spacingMs = 0): void {
     const due = Math.max(deadline, this.clock.now() + spacingMs);
     if (due >= this.#dueAt) return;
     this.#timer?.cancel();
@@ -22,7 +22,7 @@ export class DeadlineTimer {
     this.#timer = this.clock.setTimer(due - this.clock.now(), () => {
       this.#dueAt = Infinity;
       this.#timer = undefined;
-      this.expired();
+      this.onExpiry();
     });
   }
 

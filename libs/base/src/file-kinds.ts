@@ -32,6 +32,6 @@ export function detectTextEncoding([first, second]: Uint8Array): "utf-8" | "utf-
 }
 
 /** Decodes a text file that any editor may have saved, in UTF-8 or UTF-16. Removes the byte order mark, and normalizes line ends to `\n`. */
-export function editedText(bytes: Uint8Array): string {
+export function decodeTextFile(bytes: Uint8Array): string {
   return new TextDecoder(detectTextEncoding(bytes)).decode(bytes).replace(/\r\n?/g, "\n");
 }

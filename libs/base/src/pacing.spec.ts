@@ -22,11 +22,11 @@ describe("a back-off", () => {
 describe("BytePacer", () => {
   it("counts the time that a step has taken, but allows no burst after a stall", () => {
     const pacer = new BytePacer(1000, 0);
-    pacer.count(100, 30);
+    pacer.charge(100, 30);
     expect(pacer.waitMs(30)).toBe(70);
-    pacer.count(100, 5000);
+    pacer.charge(100, 5000);
     expect(pacer.waitMs(5000)).toBe(0);
-    pacer.count(100, 5000);
+    pacer.charge(100, 5000);
     expect(pacer.waitMs(5000)).toBe(100);
   });
 });

@@ -60,7 +60,7 @@ export function proxyFor(url: string, proxies: Proxies | undefined): string | un
 }
 
 /** Returns options with which an HTTP agent of Node sends all its requests through `proxy`. */
-export function throughProxy(proxy: string | undefined): { readonly proxyEnv?: Record<string, string> } {
+export function proxyAgentOptions(proxy: string | undefined): { readonly proxyEnv?: Record<string, string> } {
   return proxy === undefined ? {} : { proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } };
 }
 

@@ -5,9 +5,9 @@ describe("ScratchMemory", () => {
     "returns arrays of %d bytes, and those of other lengths stay",
     (length) => {
       const memory = new ScratchMemory();
-      const other = memory.take(length + 1).fill(7);
-      expect(memory.take(length).fill(1).length).toBe(length);
-      expect(memory.take(length).length).toBe(length);
+      const other = memory.allocate(length + 1).fill(7);
+      expect(memory.allocate(length).fill(1).length).toBe(length);
+      expect(memory.allocate(length).length).toBe(length);
       expect(other.every((byte) => byte === 7)).toBe(true);
     },
   );

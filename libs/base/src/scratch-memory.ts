@@ -7,7 +7,7 @@ const REUSED_BYTES_MAX = 1024;
 export class ScratchMemory implements Allocator {
   readonly #arrays: Uint8Array[] = [];
 
-  take(length: number): Uint8Array {
+  allocate(length: number): Uint8Array {
     if (length > REUSED_BYTES_MAX) return new Uint8Array(length);
     return (this.#arrays[length] ??= new Uint8Array(length));
   }

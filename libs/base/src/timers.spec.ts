@@ -1,5 +1,5 @@
 import { VirtualTime } from "./actors/virtual-time";
-import { everyBeat, pause, startTimer } from "./timers";
+import { setAlignedInterval, pause, startTimer } from "./timers";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 
@@ -70,7 +70,7 @@ describe("everyBeat", () => {
     const time = new VirtualTime();
     const runs = [100, 400, 700].map((startAt) => {
       const times: number[] = [];
-      time.setTimer(startAt, () => everyBeat(time, 1000, () => times.push(time.now())));
+      time.setTimer(startAt, () => setAlignedInterval(time, 1000, () => times.push(time.now())));
       return times;
     });
     time.advance(2500);
@@ -83,7 +83,7 @@ describe("everyBeat", () => {
   ])("runs once if the timer fires %s", (_, firedAt, nextDelayMs) => {
     let now = 0;
     const setTimer = jest.fn((_ms: number, _task: () => void) => ({ cancel: () => undefined }));
-    everyBeat({ now: () => now, setTimer }, 1000, () => undefined);
+    setAlignedInterval({ now: () => now, setTimer }, 1000, () => undefined);
     now = firedAt;
     setTimer.mock.calls[0]![1]();
     expect(setTimer.mock.calls.map(([delayMs]) => delayMs)).toEqual([1000, nextDelayMs]);
@@ -92,7 +92,7 @@ describe("everyBeat", () => {
   it("can be cancelled by its own task", () => {
     const time = new VirtualTime();
     const task = jest.fn(() => timer.cancel());
-    const timer: { cancel(): void } = everyBeat(time, 10, task);
+    const timer: { cancel(): void } = setAlignedInterval(time, 10, task);
     time.advance(100);
     expect(task).toHaveBeenCalledTimes(1);
   });

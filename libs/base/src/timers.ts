@@ -19,18 +19,18 @@ export function pause(delayMs: number, clock?: Pick<Clock, "setTimer">): Promise
 }
 
 /** Runs `task` once, when the clock reaches a multiple of `intervalMs`: after 0.5 to 1.5 intervals. This coalesces timers, so that a thread wakes once for all tasks with this interval. Waking up costs more than most of these tasks. */
-export function onBeat(clock: Clock, intervalMs: number, task: () => void): Timer {
+export function setAlignedTimer(clock: Clock, intervalMs: number, task: () => void): Timer {
   const now = clock.now();
   return clock.setTimer(Math.ceil(Math.ceil(now / intervalMs + 0.5) * intervalMs - now), task);
 }
 
 /** Runs `task` at each multiple of `intervalMs` until it is cancelled; see {@link setAlignedTimer}. Runs that a pause of the process has missed are not made up. */
-export function everyBeat(clock: Clock, intervalMs: number, task: () => void): Timer {
+export function setAlignedInterval(clock: Clock, intervalMs: number, task: () => void): Timer {
   const tick = (): void => {
-    timer = onBeat(clock, intervalMs, tick);
+    timer = setAlignedTimer(clock, intervalMs, tick);
     task();
   };
-  let timer = onBeat(clock, intervalMs, tick);
+  let timer = setAlignedTimer(clock, intervalMs, tick);
   return { cancel: () => timer.cancel() };
 }
 

@@ -7,26 +7,26 @@ export {
   withRoutes,
 } from "./config/broker-config";
 export {
-  accountUsersText,
-  brokerUsersText,
+  formatAccountUsers,
+  formatBrokerUsers,
   inboxTokenOf,
   permissionLists,
   type PermissionLists,
   type PlannedLogin,
-  developmentUsersText,
+  formatDevelopmentUsers,
   type BrokerLogin,
   type BrokerUsers,
   withApplications,
 } from "./config/broker-users";
 export {
   accountStreams,
-  streamsText,
+  formatExportsAndImports,
   type ClusterAccount,
   type ImportingAccount,
 } from "./config/account-imports";
 export {
-  applicationLogins,
-  listApplications,
+  readApplicationLogins,
+  writeSecretList,
   readSecretList,
   type SecretList,
 } from "./config/application-secrets";
@@ -37,10 +37,10 @@ export {
   keepOrWriteCredentials,
   writeNewCredentials,
 } from "./config/credential-files";
-export { NatsEntrance } from "./entrance/nats-entrance";
+export { NatsProxy } from "./entrance/nats-entrance";
 export { hasSeveralAddresses, reachableUrls } from "./entrance/default-host";
 export type { BrokerRoutes } from "./peers/broker-routes";
-export { Callers } from "./peers/callers";
+export { ClusterNameListener } from "./peers/callers";
 export { ServerInfoReader } from "./peers/greeting";
 export { reasonForRelayInFiles, directRoutes } from "./peers/direct-routes";
 export {
@@ -53,6 +53,6 @@ export {
 } from "./peers/peer-options";
 export { PEER_CLIENT_FLAGS, PEER_FLAGS, createPeerDialer, peerWeaknesses } from "./peers/peer-tls";
 export { relayedRoutes } from "./peers/relayed-routes";
-export { brokerEnvironment, brokerLogLine, BrokerProcess } from "./process/broker-process";
+export { brokerEnvironment, parseBrokerLogLine, BrokerProcess } from "./process/broker-process";
 export { BrokerWatchdog } from "./process/broker-watchdog";
 export { ApplicationInboxes } from "./entrance/application-inboxes";

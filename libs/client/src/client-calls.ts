@@ -1,5 +1,5 @@
 /** Declares which options each method of `QuorateClient` accepts. */
-import { BOOLEAN, CallDeclaration, ID, withoutOptions } from "./calls/options";
+import { BOOLEAN, CallDeclaration, ID, rejectOptions } from "./calls/options";
 import { CALL_OPTIONS } from "./calls/pending-call";
 import { DELETED_KEYS_OPTIONS } from "./history/deleted-keys";
 import { HISTORY_OPTIONS } from "./history/key-history";
@@ -17,13 +17,13 @@ import {
   READ_OPTIONS,
   WRITE_ADVICE,
 } from "./kv/requests";
-import { PART_ADVICE } from "./kv/transaction";
+import { TXN_PART_ADVICE } from "./kv/transaction";
 import { RECIPE_OPTIONS } from "./recipes/recipe-dependencies";
 
 const WRITE_OPTIONS = { ...GUARD_OPTIONS, ...CALL_OPTIONS };
 
-export const checkTxnOptions = withoutOptions("txn", { guard: "Give the guard to txn().if." });
-export const checkPrefixOptions = withoutOptions("a namespace or a bucket", {
+export const checkTxnOptions = rejectOptions("txn", { guard: "Give the guard to txn().if." });
+export const checkPrefixOptions = rejectOptions("a namespace or a bucket", {
   ttlSeconds: "Give it to each write.",
 });
 
@@ -41,7 +41,7 @@ export const CALLS = {
     WRITE_ADVICE,
   ),
   deleteRange: new CallDeclaration("deleteRange", { ...DELETE_OPTIONS, ...WRITE_OPTIONS }, WRITE_ADVICE),
-  commit: new CallDeclaration("commit", CALL_OPTIONS, PART_ADVICE),
+  commit: new CallDeclaration("commit", CALL_OPTIONS, TXN_PART_ADVICE),
   compact: new CallDeclaration("compact", { physical: BOOLEAN, ...CALL_OPTIONS }),
   members: new CallDeclaration("members", { serializable: BOOLEAN, ...CALL_OPTIONS }),
   grantLease: new CallDeclaration("grantLease", { id: ID, ...CALL_OPTIONS }),

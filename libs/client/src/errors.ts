@@ -92,7 +92,7 @@ export function invalidArgument(message: string): QuorateError {
  * Returns the error of a call that has timed out before it was sent. Under overload there are thousands a second. Their stack traces would
  * cost more CPU time than the calls that succeed, and would show only this library.
  */
-export function timedOutUnsent(message: string, failure?: Failure): QuorateError {
+export function unsentTimeoutError(message: string, failure?: Failure): QuorateError {
   const { stackTraceLimit } = Error;
   Reflect.set(Error, "stackTraceLimit", 0); // it fails quietly if the application has frozen `Error`
   const error = new QuorateError("DEADLINE_EXCEEDED", message, "definite", { failure });
@@ -101,12 +101,12 @@ export function timedOutUnsent(message: string, failure?: Failure): QuorateError
 }
 
 /** Returns the error for a call that was ended by its caller. */
-export function cancelled(signal: AbortSignal): QuorateError {
+export function cancelledError(signal: AbortSignal): QuorateError {
   return new QuorateError("CANCELLED", "context canceled", "definite", { cause: signal.reason });
 }
 
 /** Returns the error for work that ends, or can't begin, because its client was closed. */
-export function clientClosed(): QuorateError {
+export function clientClosedError(): QuorateError {
   return new QuorateError("CANCELLED", "the client was closed", "definite");
 }
 

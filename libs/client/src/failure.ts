@@ -1,4 +1,4 @@
-import { failureWithText, type FailureName } from "@quorate/protocol";
+import { failureNameForText, type FailureName } from "@quorate/protocol";
 
 /** Maps the cluster's failure names to those that the library reports instead. Most share their message with another failure, so a client of etcd could not tell them apart. */
 const RENAMED = {
@@ -25,8 +25,8 @@ export type Failure =
  *
  * @param name The server's name for the failure. etcd sends none, and then its exact text decides.
  */
-export function failureNamed(name: string | undefined, text: string): Failure | undefined {
-  const serverName = name ?? failureWithText(text);
+export function identifyFailure(name: string | undefined, text: string): Failure | undefined {
+  const serverName = name ?? failureNameForText(text);
   if (serverName === "deadline-exceeded") return undefined; // the code DEADLINE_EXCEEDED says that already
   return serverName !== undefined && Object.hasOwn(RENAMED, serverName)
     ? RENAMED[serverName as keyof typeof RENAMED]
@@ -44,6 +44,6 @@ export function failureOf(message: string): Failure | undefined {
     message.slice(0, index),
   ]);
   return [message, ...parts]
-    .map((text) => failureNamed(undefined, text))
+    .map((text) => identifyFailure(undefined, text))
     .find((failure) => failure !== undefined);
 }

@@ -8,8 +8,8 @@ export {
   type WatchConnectionDependencies,
   type WatchConnectionOptions,
 } from "./calls/watch-connection";
-export { discoverClusterNames, type ListenOptions } from "./connection/clusters-heard";
-export { failureNamed } from "./failure";
+export { discoverClusterNames, type DiscoveryOptions } from "./connection/clusters-heard";
+export { identifyFailure } from "./failure";
 export { rangeRequest } from "./kv/requests";
 export { transactionRequest } from "./kv/transaction";
 export {
@@ -17,7 +17,7 @@ export {
   ContenderQueue,
   FIRST_CONTENDER,
   isQueued,
-  valueChange,
+  proclaimPlan,
   type Contender,
   type ContenderStore,
   type JoinResult,

@@ -16,7 +16,7 @@ import {
   type BatchCall,
 } from "@quorate/protocol";
 import { ClusterAuth, type SendAuth } from "./admin/cluster-auth";
-import { toBytes, described, copyIfBytes, type Bytes } from "./values/bytes";
+import { toBytes, describeValue, copyIfBytes, type Bytes } from "./values/bytes";
 import { Bucket } from "./bucket/bucket";
 import { isSchema, type Schema } from "./bucket/schema";
 import { ClientSpans } from "./calls/client-spans";
@@ -28,7 +28,7 @@ import { ClusterQuotas } from "./admin/cluster-quotas";
 import { ClusterInspection } from "./admin/cluster-inspection";
 import { deleteIf, putIf, type WriteConditions } from "./kv/conditional-write";
 import { absoluteGuard, withAbsoluteGuards, type GuardOptions } from "./kv/guard";
-import { withName } from "./connection/connect";
+import { withDefaultName } from "./connection/connect";
 import {
   checkConnectOptions,
   type ClientOptions,
@@ -39,13 +39,13 @@ import { closedConnectionError } from "./connection/closed-connection";
 import { ServiceRequests } from "./connection/service-requests";
 import { connectToCluster } from "./connection/find-cluster";
 import { withJson } from "./json";
-import { clientClosed, invalidArgument, QuorateError } from "./errors";
-import { ExpiringLeases, refuseSharedLease, type TimeToLiveOptions } from "./kv/expiring-leases";
+import { clientClosedError, invalidArgument, QuorateError } from "./errors";
+import { ExpiringLeases, rejectSharedLease, type TimeToLiveOptions } from "./kv/expiring-leases";
 import { readDeletedKeys, type DeletedKeys, type DeletedKeysOptions } from "./history/deleted-keys";
 import { readKeyHistory, type HistoryOptions, type KeyHistory, type HistorySource } from "./history/key-history";
 import { withTimes } from "./history/with-times";
 import { eventBatches, type EventSpan } from "./history/event-batches";
-import { PastEvents } from "./history/past-events";
+import { PastEventsReader } from "./history/past-events";
 import { Informer, type InformerOptions } from "./informer/informer";
 import { exactly, type KeyRange, toKeyRange } from "./values/key-range";
 import type { KeyValue } from "./values/key-value";
@@ -64,9 +64,9 @@ import { WorkerLease } from "./queue/worker-lease";
 import { Election } from "./recipes/election";
 import { Mutex } from "./recipes/mutex";
 import type { RecipeOptions } from "./recipes/recipe-dependencies";
-import { rangePages, refuseIfPrefix, type ListOptions, type RangeCall } from "./kv/range-pages";
+import { rangePages, rejectIfPrefix, type ListOptions, type RangeCall } from "./kv/range-pages";
 import { isRefusal } from "./calls/refusals";
-import { repeat } from "./calls/repeat";
+import { retryWithBackoff } from "./calls/repeat";
 import {
   deleteRangeRequest,
   putRequest,
@@ -116,7 +116,7 @@ import {
   operation,
   TransactionBuilder,
   transactionRequest,
-  writes,
+  hasWrites,
   type TransactionPlan,
 } from "./kv/transaction";
 import { CallPolicy, type LeaderSearch } from "./policy/call-policy";
@@ -129,7 +129,7 @@ import {
   type WatchEvent,
   type WatchOptions,
 } from "./watch/watch";
-import { givenId, requireWholeNumber } from "./values/whole-number";
+import { requireId, requireWholeNumber } from "./values/whole-number";
 
 export interface ClientDependencies {
   /** An open transport. `close` doesn't close it. */
@@ -172,8 +172,8 @@ interface SharedParts {
   readonly contention: Contention;
   readonly expiring: ExpiringLeases;
   readonly policy: CallPolicy;
-  readonly store: KnownStore;
-  readonly starting: StartingWatches;
+  readonly knownStore: KnownStore;
+  readonly startingWatches: StartingWatches;
 }
 
 const DEFAULT_TIMEOUT_MS = 5000;
@@ -307,7 +307,7 @@ export class QuorateClient implements AsyncDisposable {
     if (options.checkCluster !== false && mayCall) await requests.warnIfUnresponsive();
     const clientOptions = options.cluster === undefined ? { ...options, cluster } : (options as ClientOptions);
     const client = new QuorateClient(
-      withName(clientOptions),
+      withDefaultName(clientOptions),
       { ...dependencies, ...connected, requests },
       async () => {
         requests.stopChecking();
@@ -412,7 +412,7 @@ export class QuorateClient implements AsyncDisposable {
   async touch(key: Bytes, ttlSeconds: number, options: GuardOptions & CallOptions = {}): Promise<PutResult> {
     const checkedOptions = CALLS.touch.check(options);
     if (!SECONDS.accepts(ttlSeconds))
-      throw invalidArgument(`The TTL of touch must be ${SECONDS.mustBe}, not ${described(ttlSeconds)}`);
+      throw invalidArgument(`The TTL of touch must be ${SECONDS.mustBe}, not ${describeValue(ttlSeconds)}`);
     try {
       return await this.put(key, "", { ...checkedOptions, ttlSeconds, ignoreValue: true });
     } catch (cause) {
@@ -461,7 +461,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#assertOpen();
     const needsLeader = options.serializable !== true;
     const waitsFor = isSlowRange ? "itself" : needsLeader ? "read index" : "one member";
-    return this.#shared.sender.batched(
+    return this.#shared.sender.sendBatched(
       { kind: "range", bytes },
       { writes: false, decode, waitsFor, needsLeader },
       options,
@@ -544,7 +544,7 @@ export class QuorateClient implements AsyncDisposable {
     const checkedOptions = CALLS.list.check(options);
     const call: RangeCall = (part, rangeOptions) => this.range(part, rangeOptions);
     for await (const page of rangePages(range, checkedOptions, call)) {
-      if (page.count === 0 && typeof range === "string") await refuseIfPrefix(range, checkedOptions, call);
+      if (page.count === 0 && typeof range === "string") await rejectIfPrefix(range, checkedOptions, call);
       yield page;
     }
   }
@@ -571,7 +571,7 @@ export class QuorateClient implements AsyncDisposable {
       physical: options.physical ?? false,
     }).finish();
     this.#assertOpen();
-    return this.#shared.sender.batched(
+    return this.#shared.sender.sendBatched(
       { kind: "compact", bytes: request },
       { writes: true, decode: () => undefined, waitsFor: "itself", needsLeader: true },
       options,
@@ -591,7 +591,7 @@ export class QuorateClient implements AsyncDisposable {
     const watch = new Watch(ranges, options, this.#watchDependencies());
     if (watch.isEnded) return watch;
     this.#trackResource(watch);
-    if (watch.starting !== undefined) this.#shared.starting.add(watch.starting);
+    if (watch.starting !== undefined) this.#shared.startingWatches.add(watch.starting);
     return watch;
   }
 
@@ -717,7 +717,7 @@ export class QuorateClient implements AsyncDisposable {
   ): Promise<LeaseGrant> {
     if (Number.isNaN(Number(ttlSeconds)))
       throw invalidArgument(
-        `A lease needs its TTL in seconds, such as lease(10), not ${described(ttlSeconds)}`,
+        `A lease needs its TTL in seconds, such as lease(10), not ${describeValue(ttlSeconds)}`,
       );
     const { id = 0n, ...callOptions } = CALLS.grantLease.check(options);
     const { LeaseGrantRequest, LeaseGrantResponse } = etcdserverpb;
@@ -771,7 +771,7 @@ export class QuorateClient implements AsyncDisposable {
     const { keys = false, ...callOptions } = CALLS.timeToLive.check(options);
     const { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } = etcdserverpb;
     const request = LeaseTimeToLiveRequest.encode({
-      ID: wireId(givenId(id)),
+      ID: wireId(requireId(id)),
       keys,
     }).finish();
     return this.#sendAlone(this.#subjects.api("lease", "timetolive"), request, callOptions, READ, (payload) =>
@@ -885,7 +885,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#assertOpen();
     const range: HistorySource["range"] = (keyRange, options) => this.range(keyRange, options);
     const read: HistorySource["read"] = (options, receiver) => {
-      const reader = new PastEvents(options, receiver, { ...this.#watchDependencies(), range });
+      const reader = new PastEventsReader(options, receiver, { ...this.#watchDependencies(), range });
       if (!reader.isEnded) this.#trackResource(reader);
       return reader;
     };
@@ -897,14 +897,14 @@ export class QuorateClient implements AsyncDisposable {
     if (this.#closed) return;
     this.#closed = true;
     if (this.#root === this) {
-      this.#shared.policy.open();
+      this.#shared.policy.removeLimits();
       this.#shared.markers.close();
     }
     // End the workers' leases first, so that no handler fails because of the closed client while its job is still held.
-    for (const resource of [...this.#openResources]) if (resource instanceof WorkerLease) resource.end(clientClosed());
+    for (const resource of [...this.#openResources]) if (resource instanceof WorkerLease) resource.end(clientClosedError());
     for (const resource of [...this.#openResources]) await resource[Symbol.asyncDispose]();
     // A write that was made before may wait for one of the watches, which have ended now.
-    if (this.#root === this) await this.#shared.starting.beforeWrite()?.catch(() => undefined);
+    if (this.#root === this) await this.#shared.startingWatches.beforeWrite()?.catch(() => undefined);
     await this.#onClose();
   }
 
@@ -949,7 +949,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   #assertOpen(): void {
-    if (this.#isClosed) throw clientClosed();
+    if (this.#isClosed) throw clientClosedError();
   }
 
   /** @internal Keeps later writes of a key behind one that takes several steps. `write` must pass on the options that it gets. */
@@ -977,7 +977,7 @@ export class QuorateClient implements AsyncDisposable {
       spans: this.#shared.spans,
       pace: this.#shared.policy.watchThrottles,
       unserved: this.#shared.policy.watchUnserved,
-      store: this.#shared.store,
+      store: this.#shared.knownStore,
       subjects: this.#subjects,
       inboxPrefix: this.#inboxPrefix,
       named: serviceHeaders(this.#options.name),
@@ -997,7 +997,7 @@ export class QuorateClient implements AsyncDisposable {
 
   /** Revokes a lease that only this client uses, so the call is safe to repeat. */
   #revokeOwn(id: bigint): Promise<void> {
-    return repeat(() => this.revokeLease(id), { clock: this.#clock, retryForMs: this.#timeoutMs });
+    return retryWithBackoff(() => this.revokeLease(id), { clock: this.#clock, retryForMs: this.#timeoutMs });
   }
 
   #putIf(
@@ -1017,7 +1017,7 @@ export class QuorateClient implements AsyncDisposable {
     const bytes = etcdserverpb.TxnRequest.encode(request).finish();
     const decode = (payload: Uint8Array): TransactionResult =>
       transactionResult(this.#keys.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload)));
-    if (writes(plan))
+    if (hasWrites(plan))
       return this.#write(
         { kind: "txn", bytes: this.#withMarginFlag(bytes) },
         () => keysWrittenBy(request),
@@ -1027,7 +1027,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#assertOpen();
     const needsLeader = !isSerializable(plan);
     const waitsFor = needsLeader ? "read index" : "one member";
-    return this.#shared.sender.batched(
+    return this.#shared.sender.sendBatched(
       { kind: "txn", bytes },
       { writes: false, decode, waitsFor, needsLeader },
       options,
@@ -1039,7 +1039,7 @@ export class QuorateClient implements AsyncDisposable {
     const bytes = etcdserverpb.TxnRequest.encode({ success: [{ requestTxn: {} }] }).finish();
     const decode = (payload: Uint8Array): number => decodeHeader(payload).revision;
     const call = { writes: false, decode, waitsFor: "log", needsLeader: true, isUrgent: true } as const;
-    return this.#shared.sender.batched({ kind: "txn", bytes }, call, {});
+    return this.#shared.sender.sendBatched({ kind: "txn", bytes }, call, {});
   }
 
   /** Sends a write in a batch with the other calls of this event loop turn. */
@@ -1050,9 +1050,9 @@ export class QuorateClient implements AsyncDisposable {
     decode: (payload: Uint8Array) => T,
   ): Promise<T> {
     this.#assertOpen();
-    return this.#shared.sender.batched(
+    return this.#shared.sender.sendBatched(
       request,
-      { writes: true, decode, waitsFor: "log", needsLeader: true, written },
+      { writes: true, decode, waitsFor: "log", needsLeader: true, writtenKeys: written },
       options,
     );
   }
@@ -1072,7 +1072,7 @@ export class QuorateClient implements AsyncDisposable {
   ): Promise<T> {
     PLAIN_CALL.check(options);
     this.#assertOpen();
-    return this.#shared.sender.single(subject, request, { ...kind, decode }, options);
+    return this.#shared.sender.sendAlone(subject, request, { ...kind, decode }, options);
   }
 
   /** Returns a view of this client whose writes may exceed the space quota, so that workers can drain a queue while the store is full. */
@@ -1082,8 +1082,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   #checkLeaseId(id: bigint, verb: "renew" | "revoke"): void {
-    const checked = givenId(id);
-    if (this.#dependencies.changesSharedLeases !== true) refuseSharedLease(checked, verb);
+    const checked = requireId(id);
+    if (this.#dependencies.changesSharedLeases !== true) rejectSharedLease(checked, verb);
   }
 
   #withMarginFlag(request: Uint8Array): Uint8Array {
@@ -1111,8 +1111,8 @@ export class QuorateClient implements AsyncDisposable {
       login,
       spans,
       policy,
-      store,
-      sender: this.#newSender(options, { login, spans, policy, store }),
+      knownStore: store,
+      sender: this.#newSender(options, { login, spans, policy, knownStore: store }),
       markers: new Markers(
         () => this.#withQuotaMargin(),
         this.#clock,
@@ -1127,7 +1127,7 @@ export class QuorateClient implements AsyncDisposable {
         this.#clock,
         this.#timeoutMs,
       ),
-      starting: new StartingWatches(this.#clock, () => this.#readRevision()),
+      startingWatches: new StartingWatches(this.#clock, () => this.#readRevision()),
     };
   }
 
@@ -1152,7 +1152,7 @@ export class QuorateClient implements AsyncDisposable {
 
   #newSender(
     options: CallSenderOptions,
-    { login, spans, policy, store }: Pick<SharedParts, "login" | "spans" | "policy" | "store">,
+    { login, spans, policy, knownStore: store }: Pick<SharedParts, "login" | "spans" | "policy" | "knownStore">,
   ): CallSender {
     return new CallSender(options, {
       transport: this.#dependencies.requests ?? this.#transport,
@@ -1164,7 +1164,7 @@ export class QuorateClient implements AsyncDisposable {
       onResponse: (response) => (store.last = tryDecode(decodeHeader, response)),
       // Queues release their jobs while the client is being closed.
       isClosed: () => this.#closed && ![...this.#openResources].some((open) => open instanceof LooseEnds),
-      beforeWrite: () => this.#shared.starting.beforeWrite(),
+      beforeWrite: () => this.#shared.startingWatches.beforeWrite(),
     });
   }
 }

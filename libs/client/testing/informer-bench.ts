@@ -69,7 +69,7 @@ export class InformerBench {
   }
 
   /** Returns the next `count` events as text. */
-  async nextOnes<T>(events: InformerEvents<T>, count: number): Promise<string[]> {
+  async nextEvents<T>(events: InformerEvents<T>, count: number): Promise<string[]> {
     const received: string[] = [];
     while (received.length < count) received.push(await this.next(events));
     return received;

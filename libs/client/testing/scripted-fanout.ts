@@ -37,7 +37,7 @@ export class ScriptedFanout {
   /** The number of control messages from subscribers. */
   controls = 0;
   /** The first revisions that the watchers of each opened stream requested. 0 means only new events. */
-  readonly wanted: number[][] = [];
+  readonly requestedRevisions: number[][] = [];
   readonly #deliver = new Map<StreamId, string>();
   readonly #source: SourceId;
 
@@ -109,7 +109,7 @@ export class ScriptedFanout {
     if (this.#isRefused(message)) return;
     const { payload, reply } = message;
     const { stream, deliver, windowBytes, commands, parts } = decodeWatchOpen(Uint8Array.from(payload));
-    this.wanted.push(commands.flatMap((command) => (command.kind === "create" ? [command.next] : [])));
+    this.requestedRevisions.push(commands.flatMap((command) => (command.kind === "create" ? [command.next] : [])));
     this.hub.open(stream, windowBytes, parts);
     this.#deliver.set(stream, deliver);
     this.hub.command(stream, 1, commands);

@@ -42,7 +42,7 @@ export class ScriptedStore {
   /** The revisions and limits of all range requests. */
   readonly ranges: { readonly revision: number; readonly limit: number }[] = [];
   /** The number of range requests for a compacted revision. */
-  refused = 0;
+  compactedRequests = 0;
   /** Range requests with more keys get no response, as if it were too large for a message. */
   responseKeysMax = Infinity;
   /** A revision with more events comes in parts. */
@@ -177,7 +177,7 @@ export class ScriptedStore {
     invariant(requested.revision <= this.revision, "no range of the future is asked for");
     this.ranges.push(requested);
     if (requested.revision > 0 && requested.revision < this.compactRevision) {
-      this.refused += 1;
+      this.compactedRequests += 1;
       const message = "etcdserver: mvcc: required revision has been compacted";
       return { ok: false, code: OUT_OF_RANGE, message, unknownOutcome: false };
     }

@@ -1,5 +1,5 @@
 import { stat } from "node:fs/promises";
-import { backgroundClock, everyBeat, type Clock } from "@quorate/base";
+import { backgroundClock, setAlignedInterval, type Clock } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import { CERTIFICATE_DAYS_MIN, type CredentialFacts } from "@quorate/inspection";
 import { parseCertificates } from "@quorate/tls";
@@ -46,7 +46,7 @@ export async function watchCredentials(
     new ExpiringFile("--broker-cert-file", brokerCertFile, chainValidity),
   ];
   await Promise.all(files.map((file) => file.read()));
-  const timer = everyBeat(clock, READ_INTERVAL_MS, () => {
+  const timer = setAlignedInterval(clock, READ_INTERVAL_MS, () => {
     for (const file of files) void file.read();
     otherCredentials();
   });

@@ -1,5 +1,5 @@
 import { stat } from "node:fs/promises";
-import { backgroundClock, everyBeat, messageOf, type Clock } from "@quorate/base";
+import { backgroundClock, setAlignedInterval, messageOf, type Clock } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import type { Logger } from "@quorate/telemetry";
 
@@ -16,11 +16,11 @@ export class SecretFiles implements Disposable {
   /** @param apply Called with the files' contents in the order of `paths`, at first and after each change. If it throws, the old secret stays in use. */
   constructor(
     private readonly paths: readonly string[],
-    private readonly take: (contents: readonly Buffer[]) => Promise<void> | void,
+    private readonly apply: (contents: readonly Buffer[]) => Promise<void> | void,
     private readonly logger: Pick<Logger, "warn"> | undefined,
     clock: Clock = backgroundClock,
   ) {
-    const timer = everyBeat(clock, CHECK_INTERVAL_MS, () => void this.check());
+    const timer = setAlignedInterval(clock, CHECK_INTERVAL_MS, () => void this.check());
     this.#cancel = () => timer.cancel();
   }
 
@@ -39,7 +39,7 @@ export class SecretFiles implements Disposable {
       const contents = await Promise.all(this.paths.map((path) => readSmallFileAsync(path)));
       this.#lastRead = contents.map((content) => content.toString("base64")).join();
       if (this.#lastRead !== previousRead) return;
-      if (this.#lastRead !== this.#lastApplied) await this.take(contents);
+      if (this.#lastRead !== this.#lastApplied) await this.apply(contents);
       this.#lastApplied = this.#lastRead;
       this.#lastWarning = undefined;
     } catch (error) {

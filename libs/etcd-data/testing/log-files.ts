@@ -25,7 +25,7 @@ export function logFiles(
   };
   return files.map((records, sequence) => {
     const bytes = new Uint8Array(FILE_BYTES);
-    bytes.set(Buffer.concat([...writer.head(TEST_IDS), ...records.map(encodeFrame)]));
+    bytes.set(Buffer.concat([...writer.headerFrames(TEST_IDS), ...records.map(encodeFrame)]));
     return { name: `${fileStem(sequence, 0)}.wal`, bytes };
   });
 }

@@ -47,8 +47,8 @@ describe("BatchLimit", () => {
     const limit = new BatchLimit();
     const shares = (now: number) =>
       [1n, 2n, 3n].map((gateway) => limit.costFor(gateway, now) / BATCH_COST.max);
-    limit.backlog(3n, "other", 0);
-    for (const gateway of [1n, 2n]) limit.backlog(gateway, "flood", 900);
+    limit.recordBacklog(3n, "other", 0);
+    for (const gateway of [1n, 2n]) limit.recordBacklog(gateway, "flood", 900);
     expect(shares(900)).toEqual([0.5, 0.5, 1]);
     expect(shares(1100)).toEqual([1, 1, 1]);
   });

@@ -41,7 +41,7 @@ export class BatchLimit {
    *
    * @param client The client that sent them, or a unique name if they come from several clients.
    */
-  backlog(gateway: bigint, client: string, now: Instant): void {
+  recordBacklog(gateway: bigint, client: string, now: Instant): void {
     this.#backlogs.set(gateway, { client, at: now });
   }
 

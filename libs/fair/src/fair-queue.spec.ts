@@ -13,7 +13,7 @@ function play(transcript: string): string {
   const queue = new FairQueue<string>();
   const counts = new Map<string, number>();
   const refuse = () => {
-    const ticket = queue.largest()!;
+    const ticket = queue.newestOfLargestFlow()!;
     queue.remove(ticket);
     return ticket.item;
   };

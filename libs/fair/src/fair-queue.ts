@@ -13,8 +13,8 @@ interface Entry<T> extends Ticket<T> {
   readonly arrival: number;
   /** Unset when the item has left the queue. */
   flow: Flow<T> | undefined;
-  before: Entry<T> | undefined;
-  after: Entry<T> | undefined;
+  previous: Entry<T> | undefined;
+  next: Entry<T> | undefined;
 }
 
 /** Idle flows are deleted after this many new flows, so that new names can't fill the memory. */
@@ -28,26 +28,26 @@ class Flow<T> implements HeapItem {
   arrival = 0;
   heapIndex = -1;
   /** The total cost of the items queued in this flow. */
-  waiting = 0;
+  waitingCost = 0;
   /** The item that this flow serves next. */
   first: Entry<T> | undefined;
   last: Entry<T> | undefined;
   /** The virtual clock of the children: the service that each would have received so far, if it had never been idle. */
-  now = 0;
-  members: Map<string | number, Flow<T>> | undefined;
-  busy: Heap<Flow<T>> | undefined;
+  virtualTime = 0;
+  children: Map<string | number, Flow<T>> | undefined;
+  activeChildren: Heap<Flow<T>> | undefined;
 
-  constructor(readonly group: Flow<T> | undefined) {}
+  constructor(readonly parent: Flow<T> | undefined) {}
 
   add(name: string | number): Flow<T> {
     const child = new Flow(this);
-    (this.members ??= new Map<string | number, Flow<T>>()).set(name, child);
-    this.busy ??= new Heap<Flow<T>>(finishesFirst);
+    (this.children ??= new Map<string | number, Flow<T>>()).set(name, child);
+    this.activeChildren ??= new Heap<Flow<T>>(finishesFirst);
     return child;
   }
 
   forgetIdle(): void {
-    this.members?.forEach((child, name, children) => {
+    this.children?.forEach((child, name, children) => {
       if (child.first === undefined) children.delete(name);
       else child.forgetIdle();
     });
@@ -77,15 +77,15 @@ export class FairQueue<T> {
   }
 
   /** True if all queued items belong to one top-level flow. */
-  get isOneClient(): boolean {
-    return this.#root.busy?.items.length === 1;
+  get hasSingleClient(): boolean {
+    return this.#root.activeChildren?.items.length === 1;
   }
 
   /** Returns the total cost of the items queued under a path. The path may be shorter than those of the items. */
   waitingCost(path: FlowPath = []): number {
     let flow: Flow<T> | undefined = this.#root;
-    for (const name of path) flow = flow?.members?.get(name);
-    return flow?.waiting ?? 0;
+    for (const name of path) flow = flow?.children?.get(name);
+    return flow?.waitingCost ?? 0;
   }
 
   /**
@@ -95,11 +95,11 @@ export class FairQueue<T> {
    */
   push(path: FlowPath, item: T, cost: number): Ticket<T> {
     const flow = this.#getOrCreateFlow(path);
-    invariant(flow.members === undefined, "all paths of a fair queue have the same length");
+    invariant(flow.children === undefined, "all paths of a fair queue have the same length");
     const arrival = this.#arrivals++;
-    const entry: Entry<T> = { item, cost, arrival, flow, before: flow.last, after: undefined };
+    const entry: Entry<T> = { item, cost, arrival, flow, previous: flow.last, next: undefined };
     if (flow.last === undefined) flow.first = entry;
-    else flow.last.after = entry;
+    else flow.last.next = entry;
     flow.last = entry;
     this.#size += 1;
     propagate(flow, cost, 0);
@@ -129,10 +129,10 @@ export class FairQueue<T> {
   }
 
   /** Returns the newest item of the flow with the largest backlog, which is the first to reject under overload. O(active flows). */
-  largest(): Ticket<T> | undefined {
+  newestOfLargestFlow(): Ticket<T> | undefined {
     let flow = this.#root;
-    while (flow.first !== undefined && flow.busy !== undefined)
-      flow = flow.busy.items.reduce((largest, other) => (other.waiting > largest.waiting ? other : largest));
+    while (flow.first !== undefined && flow.activeChildren !== undefined)
+      flow = flow.activeChildren.items.reduce((largest, other) => (other.waitingCost > largest.waitingCost ? other : largest));
     return flow.last;
   }
 
@@ -140,8 +140,8 @@ export class FairQueue<T> {
   tickets(): Ticket<T>[] {
     const entries: Entry<T>[] = [];
     const collect = (flow: Flow<T>): void => {
-      if (flow.busy !== undefined) return flow.busy.items.forEach(collect);
-      for (let entry = flow.first; entry !== undefined; entry = entry.after) entries.push(entry);
+      if (flow.activeChildren !== undefined) return flow.activeChildren.items.forEach(collect);
+      for (let entry = flow.first; entry !== undefined; entry = entry.next) entries.push(entry);
     };
     collect(this.#root);
     return entries.sort((a, b) => a.arrival - b.arrival);
@@ -154,7 +154,7 @@ export class FairQueue<T> {
     }
     let flow = this.#root;
     for (const name of path) {
-      const child = flow.members?.get(name);
+      const child = flow.children?.get(name);
       if (child === undefined) this.#newFlows += 1;
       flow = child ?? flow.add(name);
     }
@@ -162,15 +162,15 @@ export class FairQueue<T> {
   }
 
   #unlink(entry: Entry<T>, chargedCost: number): void {
-    const { flow, before: previous, after: next } = entry;
+    const { flow, previous, next } = entry;
     if (flow === undefined) return;
     if (previous === undefined) flow.first = next;
-    else previous.after = next;
+    else previous.next = next;
     if (next === undefined) flow.last = previous;
-    else next.before = previous;
+    else next.previous = previous;
     entry.flow = undefined;
-    entry.before = undefined;
-    entry.after = undefined;
+    entry.previous = undefined;
+    entry.next = undefined;
     this.#size -= 1;
     propagate(flow, -entry.cost, chargedCost);
   }
@@ -179,12 +179,12 @@ export class FairQueue<T> {
 /** Propagates a change of the waiting cost, and a charge for service, from a flow up to the root. */
 function propagate<T>(changed: Flow<T>, waitingDelta: number, chargedCost: number): void {
   for (let flow = changed; ;) {
-    flow.waiting = flow.first === undefined ? 0 : flow.waiting + waitingDelta;
-    const { group: parent, first } = flow;
+    flow.waitingCost = flow.first === undefined ? 0 : flow.waitingCost + waitingDelta;
+    const { parent, first } = flow;
     if (parent === undefined) return;
-    const activeChildren = parent.busy!;
-    if (flow.heapIndex < 0) flow.start = Math.max(flow.start, parent.now);
-    else if (waitingDelta < 0 && chargedCost > 0) parent.now = Math.max(parent.now + chargedCost / activeChildren.items.length, flow.start);
+    const activeChildren = parent.activeChildren!;
+    if (flow.heapIndex < 0) flow.start = Math.max(flow.start, parent.virtualTime);
+    else if (waitingDelta < 0 && chargedCost > 0) parent.virtualTime = Math.max(parent.virtualTime + chargedCost / activeChildren.items.length, flow.start);
     flow.start += chargedCost;
     if (first !== undefined) {
       flow.finish = flow.start + first.cost;

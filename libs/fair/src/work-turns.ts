@@ -49,7 +49,7 @@ export class FairScheduler {
 
   /** Sheds load: the flow with the largest backlog loses its newest work. */
   #shedLoad(): void {
-    const largest = this.#waiting.largest()!;
+    const largest = this.#waiting.newestOfLargestFlow()!;
     if (largest.item.refuse === undefined) return this.#waiting.shift()!.run();
     this.#waiting.remove(largest);
     largest.item.refuse();

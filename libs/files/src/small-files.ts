@@ -81,13 +81,13 @@ class BoundedBuffer {
 
   constructor(
     private readonly bytesMax: number,
-    private readonly what?: string,
+    private readonly subject?: string,
   ) {}
 
   /** Keeps a copy of `part`. Returns false if it is empty, as at the end of a file. */
   add(part: Uint8Array): boolean {
     this.#bytes += part.length;
-    if (this.#bytes > this.bytesMax) throw new FileTooLargeError(this.bytesMax, this.what);
+    if (this.#bytes > this.bytesMax) throw new FileTooLargeError(this.bytesMax, this.subject);
     this.#parts.push(Buffer.from(part));
     return part.length > 0;
   }

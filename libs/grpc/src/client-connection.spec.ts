@@ -10,7 +10,7 @@ import {
 } from "node:net";
 import { VirtualTime } from "@quorate/base";
 import { GrpcConnection } from "./client-connection";
-import { framed } from "./messages";
+import { frameMessage } from "./messages";
 import { GrpcCode, type GrpcStatus } from "./status";
 import { Flag, FRAME_HEAD_BYTES, FrameType, uint32s, writeFrameHead } from "./http2/frames";
 import { FrameReader } from "./http2/frame-reader";
@@ -109,7 +109,7 @@ describe("a connection to a client address", () => {
 
   it("sends a token that is longer than a frame", async () => {
     const connection = await serve((stream, token) =>
-      begin(stream).end(framed(Buffer.from(`${String(token).length}`))),
+      begin(stream).end(frameMessage(Buffer.from(`${String(token).length}`))),
     );
     expect((await call(connection, Buffer.of(), "t".repeat(40_000))).response).toBe("40000");
   });
@@ -119,7 +119,7 @@ describe("a connection to a client address", () => {
     const connection = await serve((stream) => {
       if (stream.id !== 1) return echo(stream);
       begin(stream);
-      for (let count = 0; count < 40; count += 1) stream.write(framed(Buffer.alloc(MIB / 8)));
+      for (let count = 0; count < 40; count += 1) stream.write(frameMessage(Buffer.alloc(MIB / 8)));
       return resolve(stream.end());
     });
     let messages = 0;
@@ -208,7 +208,7 @@ describe("a connection to a client address", () => {
   });
 
   it("delivers all messages of a paused stream whose server has answered and left", async () => {
-    const data = frame(FrameType.DATA, 0, 1, framed(Buffer.of(1)));
+    const data = frame(FrameType.DATA, 0, 1, frameMessage(Buffer.of(1)));
     const connection = await serveFrames((socket) =>
       socket.end(
         Buffer.concat([

@@ -3,7 +3,7 @@ import { connect as connectSocket, isIPv6, type Socket } from "node:net";
 import { messageOf, startTimer, systemClock, type Clock } from "@quorate/base";
 import type { TlsDialer } from "@quorate/tls";
 import { readGrpcStatus } from "./headers";
-import { framed, MessageReader } from "./messages";
+import { frameMessage, MessageReader } from "./messages";
 import { ServerProbe } from "./server-probe";
 import { type GrpcStatus, GrpcCode } from "./status";
 
@@ -51,7 +51,7 @@ export interface DialOptions {
   readonly clock?: Clock;
 }
 
-export const TOO_LATE: GrpcStatus = {
+export const DEADLINE_EXCEEDED_STATUS: GrpcStatus = {
   code: GrpcCode.DEADLINE_EXCEEDED,
   message: "context deadline exceeded",
 };
@@ -180,7 +180,7 @@ export class GrpcConnection implements Disposable {
     const deadline = startTimer(timeoutMs, () => {
       hasTimedOut = true;
       stream.cancel();
-      done(TOO_LATE, undefined);
+      done(DEADLINE_EXCEEDED_STATUS, undefined);
     });
     stream.send(request, true);
   }
@@ -274,7 +274,7 @@ export class GrpcConnection implements Disposable {
     });
     return {
       send: (message, isLast) =>
-        void (isLast === true ? stream.end(framed(message)) : stream.write(framed(message))),
+        void (isLast === true ? stream.end(frameMessage(message)) : stream.write(frameMessage(message))),
       pause: () => void stream.pause(),
       resume: () => void stream.resume(),
       cancel: () => stream.resume().close(constants.NGHTTP2_CANCEL),

@@ -11,7 +11,7 @@ export { refuseConnection } from "./http2/frames";
 export { Http2Stream } from "./http2/stream";
 export {
   GrpcConnection,
-  TOO_LATE,
+  DEADLINE_EXCEEDED_STATUS,
   type CallOptions,
   type GrpcAddress,
   type GrpcStream,
@@ -24,7 +24,7 @@ export {
   tooLargeText,
   encodingFault,
   MessageReader,
-  framed,
+  frameMessage,
   createPrefix,
   MESSAGE_OVERHEAD_BYTES,
 } from "./messages";

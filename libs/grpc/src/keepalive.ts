@@ -46,9 +46,9 @@ function limitPings(connection: Http2Connection, clock: Clock, minMs: number): v
   const guard = new PingGuard({ minMs, idleMinMs: IDLE_MIN_TIME_MS });
   let responseFrames = 0;
   connection.on("ping", () => {
-    if (connection.responseFrames > responseFrames) guard.sent();
+    if (connection.responseFrames > responseFrames) guard.recordDataSent();
     responseFrames = connection.responseFrames;
-    if (!guard.pinged(clock.now(), connection.streamCount > 0) || connection.destroyed) return;
+    if (!guard.recordPing(clock.now(), connection.streamCount > 0) || connection.destroyed) return;
     connection.goaway(ErrorCode.ENHANCE_YOUR_CALM, Buffer.from("too_many_pings"));
     connection.destroy();
   });
@@ -95,13 +95,13 @@ export class PingGuard {
   constructor(private readonly options: PingGuardOptions) {}
 
   /** Called when data was sent. Resets the count, because clients may ping then to measure the connection. */
-  sent(): void {
+  recordDataSent(): void {
     this.#strikes = 0;
     this.#pingedAt = undefined;
   }
 
   /** @returns True if the connection must be closed. */
-  pinged(now: Instant, hasCalls: boolean): boolean {
+  recordPing(now: Instant, hasCalls: boolean): boolean {
     const { minMs, idleMinMs } = this.options;
     const previousPingAt = this.#pingedAt;
     this.#pingedAt = now;

@@ -97,7 +97,7 @@ describe("MessageWriter", () => {
       writer.write(Uint8Array.of(1, 2, 3));
       const shared = new SharedMessages(heads, rest);
       expect(writer.writeShared(shared)).toBe(true);
-      expect(shared.left).toBe(0);
+      expect(shared.remaining).toBe(0);
       writer.write(Uint8Array.of(4));
       await Promise.resolve();
       for (let at = 0; at < 2000; at += 1) stream.take();
@@ -121,8 +121,8 @@ describe("MessageWriter", () => {
       new Uint8Array(200),
     );
     expect(writer.writeShared(shared)).toBe(false);
-    expect(shared.left).toBeGreaterThan(800);
-    for (let rounds = 0; shared.left > 0; rounds += 1) {
+    expect(shared.remaining).toBeGreaterThan(800);
+    for (let rounds = 0; shared.remaining > 0; rounds += 1) {
       expect(rounds).toBeLessThan(20);
       stream.take();
       await new Promise((resolve) => setImmediate(resolve));

@@ -1,6 +1,6 @@
-import { CHUNK_BYTES, returnWhenSent, type ChunkPool } from "@quorate/base";
+import { CHUNK_BYTES, releaseWhenSent, type ChunkPool } from "@quorate/base";
 import type { SharedMessages } from "./shared-messages";
-import { framed, PREFIX_BYTES, createPrefix, writePrefix } from "./messages";
+import { frameMessage, PREFIX_BYTES, createPrefix, writePrefix } from "./messages";
 
 /** An HTTP/2 stream, as far as the writer needs it. */
 export interface MessageSink {
@@ -52,7 +52,7 @@ export class MessageWriter {
     const length = PREFIX_BYTES + message.length;
     this.#flushIfFull(length);
     if (length > CHUNK_BYTES) {
-      this.#send(framed(message));
+      this.#send(frameMessage(message));
     } else {
       const offset = this.#usedBytes + PREFIX_BYTES;
       const chunk = this.#chunkInUse();
@@ -68,17 +68,17 @@ export class MessageWriter {
    * their heads are written afterwards. That takes a few nanoseconds for each message instead of most of a microsecond.
    */
   writeShared(messages: SharedMessages): boolean {
-    while (messages.left > 0) {
+    while (messages.remaining > 0) {
       const length = PREFIX_BYTES + messages.nextLength;
       this.#flushIfFull(length);
       if (this.#isBlocked) break;
       if (length > CHUNK_BYTES) {
-        const [head] = messages.takeAlike(1);
-        this.#sendLarge(head!, messages.rest);
+        const [head] = messages.takeSameLength(1);
+        this.#sendLarge(head!, messages.sharedTail);
         continue;
       }
-      const heads = messages.takeAlike(Math.floor((CHUNK_BYTES - this.#usedBytes) / length));
-      this.#writeSameLength(heads, messages.rest);
+      const heads = messages.takeSameLength(Math.floor((CHUNK_BYTES - this.#usedBytes) / length));
+      this.#writeSameLength(heads, messages.sharedTail);
     }
     return this.#canContinue();
   }
@@ -87,7 +87,7 @@ export class MessageWriter {
     this.flush();
     if (!this.#isInMessage) this.#send(createPrefix(part.length + followingBytes));
     this.#isInMessage = followingBytes > 0;
-    this.#send(part, returnWhenSent(part));
+    this.#send(part, releaseWhenSent(part));
     return this.#canContinue();
   }
 
@@ -143,11 +143,11 @@ export class MessageWriter {
     if (used.length * 2 < CHUNK_BYTES) {
       // Copied, because the chunk would hold all its memory until the client has read these few bytes.
       this.#send(new Uint8Array(used));
-      return chunks.giveBack(chunk);
+      return chunks.release(chunk);
     }
     this.#send(used, (error) => {
       // After an error the socket may still read from the chunk.
-      if (error == null) chunks.giveBack(chunk);
+      if (error == null) chunks.release(chunk);
     });
   }
 

@@ -1,11 +1,11 @@
 import { deflateSync, gzipSync } from "node:zlib";
 import { utf8 } from "@quorate/base";
-import { encodingFault, framed, MessageReader } from "./messages";
+import { encodingFault, frameMessage, MessageReader } from "./messages";
 
 const BYTES_MAX = 2 * 1024 * 1024;
 
 function compressed(message: Uint8Array): Uint8Array {
-  const frame = framed(message);
+  const frame = frameMessage(message);
   frame[0] = 1;
   return frame;
 }
@@ -22,7 +22,7 @@ function read(reader: MessageReader): string[] {
 
 describe("MessageReader", () => {
   it("finds the same messages wherever chunks end", () => {
-    const bytes = Buffer.concat([framed(utf8("one")), framed(utf8("")), framed(utf8("three"))]);
+    const bytes = Buffer.concat([frameMessage(utf8("one")), frameMessage(utf8("")), frameMessage(utf8("three"))]);
     for (let size = 1; size <= bytes.length; size += 1) {
       const reader = new MessageReader("", BYTES_MAX);
       const all: string[] = [];
@@ -37,7 +37,7 @@ describe("MessageReader", () => {
 
   it.each([1, 2, 5, 7, 64, 1000])("returns the same messages from chunks of %i bytes", (size) => {
     const messages = ["first", "", "7".repeat(300), "last"];
-    const bytes = Buffer.concat(messages.map((text) => framed(utf8(text))));
+    const bytes = Buffer.concat(messages.map((text) => frameMessage(utf8(text))));
     const reader = new MessageReader("", Infinity);
     const all: string[] = [];
     for (let at = 0; at < bytes.length; at += size) {
@@ -49,7 +49,7 @@ describe("MessageReader", () => {
 
   it("copies messages out of their chunks", () => {
     const reader = new MessageReader("", BYTES_MAX);
-    const chunk = framed(utf8("one"));
+    const chunk = frameMessage(utf8("one"));
     reader.push(chunk);
     const message = reader.next();
     chunk.fill(0);
@@ -58,7 +58,7 @@ describe("MessageReader", () => {
 
   it("refuses a message that is too long before it has arrived", () => {
     const reader = new MessageReader("", BYTES_MAX);
-    reader.push(framed(new Uint8Array(BYTES_MAX + 1)).subarray(0, 5));
+    reader.push(frameMessage(new Uint8Array(BYTES_MAX + 1)).subarray(0, 5));
     expect(read(reader)).toEqual([
       "message-too-large: grpc: received message larger than max (2097153 vs. 2097152)",
     ]);
@@ -69,7 +69,7 @@ describe("MessageReader", () => {
     ["deflate", deflateSync],
   ])("reads messages compressed with %s, and uncompressed ones in the same stream", (encoding, compress) => {
     const reader = new MessageReader(encoding, BYTES_MAX);
-    reader.push(Buffer.concat([compressed(compress("squeezed")), framed(utf8("plain"))]));
+    reader.push(Buffer.concat([compressed(compress("squeezed")), frameMessage(utf8("plain"))]));
     expect(read(reader)).toEqual(["squeezed", "plain"]);
   });
 
@@ -92,7 +92,7 @@ describe("MessageReader", () => {
 
   it("refuses a message in an unknown format", () => {
     const reader = new MessageReader("gzip", BYTES_MAX);
-    const message = framed(utf8("?"));
+    const message = frameMessage(utf8("?"));
     message[0] = 2;
     reader.push(message);
     expect(read(reader)).toEqual(["unreadable-message: grpc: received unexpected payload format 2"]);

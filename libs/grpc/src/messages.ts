@@ -1,5 +1,5 @@
 import { gunzipSync, inflateSync } from "node:zlib";
-import { compactLast, messageOf } from "@quorate/base";
+import { compactLastChunk, messageOf } from "@quorate/base";
 
 /** A message may be larger than the largest request by this much, as in etcd. Larger messages are answered RESOURCE_EXHAUSTED. */
 export const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
@@ -76,7 +76,7 @@ export class MessageReader {
 
   /** Merges small chunks to save memory. Call it after a `push` that has left a message incomplete. */
   compact(): void {
-    compactLast(this.#chunks);
+    compactLastChunk(this.#chunks);
   }
 
   /** Returns a copy of the next message; `undefined` until it is complete. */
@@ -128,7 +128,7 @@ export class MessageReader {
 }
 
 /** Returns a message with its prefix. */
-export function framed(message: Uint8Array): Uint8Array {
+export function frameMessage(message: Uint8Array): Uint8Array {
   const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
   writePrefix(frame, 0, message.length);
   frame.set(message, PREFIX_BYTES);

@@ -5,17 +5,17 @@ describe("PingGuard", () => {
 
   it("allows any number of pings at the allowed interval", () => {
     const one = guard();
-    for (let at = 0; at < 100; at += 1) expect(one.pinged(at * 5000, true)).toBe(false);
+    for (let at = 0; at < 100; at += 1) expect(one.recordPing(at * 5000, true)).toBe(false);
   });
 
   it("closes a connection at the third ping that comes too early", () => {
     const one = guard();
-    expect([0, 100, 200, 300].map((now) => one.pinged(now, true))).toEqual([false, false, false, true]);
+    expect([0, 100, 200, 300].map((now) => one.recordPing(now, true))).toEqual([false, false, false, true]);
   });
 
   it("demands a longer interval on a connection without calls", () => {
     const one = guard();
-    expect([0, 5000, 10_000, 15_000].map((now) => one.pinged(now, false))).toEqual([
+    expect([0, 5000, 10_000, 15_000].map((now) => one.recordPing(now, false))).toEqual([
       false,
       false,
       false,
@@ -26,8 +26,8 @@ describe("PingGuard", () => {
   it("starts to count anew after data was sent, because clients measure their windows with pings", () => {
     const one = guard();
     for (let at = 0; at < 100; at += 1) {
-      one.sent();
-      expect(one.pinged(at, true)).toBe(false);
+      one.recordDataSent();
+      expect(one.recordPing(at, true)).toBe(false);
     }
   });
 });

@@ -13,14 +13,14 @@ const LIMITS: Http2ConnectionOptions = {
   headersMs: 10_000,
 };
 
-export type Fields = readonly (readonly [name: string, value: string])[];
+export type HeaderFields = readonly (readonly [name: string, value: string])[];
 
-export const GET: Fields = [
+export const GET: HeaderFields = [
   [":method", "GET"],
   [":scheme", "http"],
   [":path", "/"],
 ];
-export const POST: Fields = [[":method", "POST"], ...GET.slice(1)];
+export const POST: HeaderFields = [[":method", "POST"], ...GET.slice(1)];
 
 export function frame(
   type: number,
@@ -36,7 +36,7 @@ export function frame(
 }
 
 /** Encodes fields as literals, also those that no client library would send. Names and values have up to 126 bytes. */
-export function fieldBlock(fields: Fields, isIndexed = false): Buffer {
+export function fieldBlock(fields: HeaderFields, isIndexed = false): Buffer {
   const strings = (text: string): Buffer[] => [Buffer.of(text.length), Buffer.from(text, "latin1")];
   const first = Buffer.of(isIndexed ? 0x40 : 0);
   return Buffer.concat(fields.flatMap(([name, value]) => [first, ...strings(name), ...strings(value)]));

@@ -89,7 +89,7 @@ describe("HttpAccess", () => {
 
   it.each([{ origin: "http://other" }, BROWSER])("advises no flag that the server lacks: %j", (headers) => {
     const request = { method: "GET", url: "/metrics", headers: { host: "alias", ...headers } };
-    const { text } = new HttpAccess({ ownUrls: [], isFixed: true }).findRefusal(request, false)!;
+    const { text } = new HttpAccess({ ownUrls: [], lacksAccessFlags: true }).findRefusal(request, false)!;
     expect(text).not.toMatch(/--cors|advertised/);
   });
 

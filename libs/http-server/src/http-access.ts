@@ -25,7 +25,7 @@ export interface AccessOptions {
   /** The URLs that this server listens at or advertises. Without a whitelist, browsers may use their host names. */
   readonly ownUrls: readonly string[];
   /** True if the server has no `--cors` flag and no advertised names, so that a refusal must not suggest them. */
-  readonly isFixed?: boolean;
+  readonly lacksAccessFlags?: boolean;
 }
 
 /** Matches the health probes, which are exempt from the host check because they reveal no keys. Uptime monitors and PowerShell request them under any host name, and look like browsers. */
@@ -43,7 +43,7 @@ export class HttpAccess {
   readonly #knownNames: ReadonlySet<string>;
   readonly #lacksAccessFlags: boolean;
 
-  constructor({ corsOrigins = [], hostWhitelist, ownUrls, isFixed: lacksAccessFlags = false }: AccessOptions) {
+  constructor({ corsOrigins = [], hostWhitelist, ownUrls, lacksAccessFlags = false }: AccessOptions) {
     this.#lacksAccessFlags = lacksAccessFlags;
     this.#origins = new Set(corsOrigins.map((origin) => origin.toLowerCase().replace(/\/$/, "")));
     this.#whitelist = hostWhitelist && new Set(hostWhitelist.map((host) => host.toLowerCase()));

@@ -9,15 +9,15 @@ export {
   type HttpResponse,
 } from "./http-exchange";
 export { createHttp1Server } from "./http1-server";
-export { ensureFree, listenOn, ListenError } from "./listen";
-export { pageHandler, requestPath } from "./page-handler";
+export { ensureAddressesFree, listenOn, ListenError } from "./listen";
+export { createGetRouter, requestPath } from "./page-handler";
 export {
   brokerCheck,
-  instantCheck,
-  StopNotice,
+  synchronousCheck,
+  ShutdownState,
   type HealthCheck,
-  type HealthVerdict,
+  type HealthResultCallback,
 } from "./probes/health-check";
-export { PageServer, pageServerOptions } from "./probes/page-server";
-export { healthPage, probePages, runChecks } from "./probes/probe-pages";
+export { ProbeServer, probeServerOptions } from "./probes/page-server";
+export { healthRoute, probeRoutes, runHealthChecks } from "./probes/probe-pages";
 export { registerProcessMetrics } from "./probes/process-metrics";

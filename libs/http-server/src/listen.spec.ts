@@ -4,7 +4,7 @@ import { connect, createServer, type Server } from "node:net";
 import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { spawnSync } from "node:child_process";
-import { ensureFree, listenOn } from "./listen";
+import { ensureAddressesFree, listenOn } from "./listen";
 
 describe("listenOn", () => {
   const directory = mkdtempSync(join(tmpdir(), "quorate-listen-"));
@@ -26,7 +26,7 @@ describe("listenOn", () => {
     const url = await listen("http://localhost:0");
     const port = Number(/^http:\/\/localhost:(\d+)$/.exec(url)?.[1]);
     await once(connect({ host: "127.0.0.1", port }), "connect");
-    await expect(ensureFree(["http://127.0.0.1:0", url])).rejects.toMatchObject({
+    await expect(ensureAddressesFree(["http://127.0.0.1:0", url])).rejects.toMatchObject({
       code: "listen",
       message: `Cannot listen on localhost:${port}: another process does (EADDRINUSE). Stop it, or give each process its own --listen-* addresses, also in the environment.`,
     });
@@ -42,7 +42,7 @@ describe("listenOn", () => {
 
       const both = [`http://0.0.0.0:${port}`, `http://[::1]:${port}`];
       // A member checks its addresses one by one, and different parts of it then listen on them.
-      for (const url of both) await ensureFree([url]);
+      for (const url of both) await ensureAddressesFree([url]);
       expect([await listen(both[0]!), await listen(both[1]!)]).toEqual(both);
     },
   );
@@ -61,7 +61,7 @@ describe("listenOn", () => {
     const program = `require("net").createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, "SIGKILL"))`;
     spawnSync(process.execPath, ["-e", program]);
     expect(existsSync(path)).toBe(true);
-    await ensureFree([`unix://${path}`]);
+    await ensureAddressesFree([`unix://${path}`]);
     await listen(`unix://${path}`);
   });
 

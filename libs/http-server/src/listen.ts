@@ -11,7 +11,7 @@ const SOCKET_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
 const portsOfSpecificHosts = new Set<number>();
 
 /** Registers the URLs on which this process will listen. A listener on `0.0.0.0:P` normally binds IPv6 too. It doesn't if an address such as `[::1]:P` is registered, whichever of the two starts first. */
-export function planListeners(urls: readonly string[]): void {
+export function registerListenUrls(urls: readonly string[]): void {
   for (const url of urls) {
     const port = /^(?!unix)\w+:\/\/(?!0\.0\.0\.0:).*:([1-9]\d*)$/.exec(url)?.[1];
     if (port !== undefined) portsOfSpecificHosts.add(Number(port));
@@ -44,8 +44,8 @@ export async function listenOn(server: Server, url: string): Promise<string> {
  *
  * @throws {ListenError} The first address that can't be used.
  */
-export async function ensureFree(urls: readonly string[]): Promise<void> {
-  planListeners(urls);
+export async function ensureAddressesFree(urls: readonly string[]): Promise<void> {
+  registerListenUrls(urls);
   for (const url of urls) {
     const server = createServer();
     await listenOn(server, url);

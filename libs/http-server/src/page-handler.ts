@@ -1,7 +1,7 @@
 import { sendPlainText, type HttpHandler } from "./http-exchange";
 
 /** Returns a handler that routes `GET` and `HEAD` requests by their path. As in etcd, `OPTIONS` succeeds for every path, for the CORS preflight requests of browsers. */
-export function pageHandler(routes: ReadonlyMap<string, HttpHandler>): HttpHandler {
+export function createGetRouter(routes: ReadonlyMap<string, HttpHandler>): HttpHandler {
   return (request, response) => {
     const { method } = request;
     if (method === "OPTIONS") return sendPlainText(response, 200, "");

@@ -1,4 +1,4 @@
-import { busiest, byRanking, sumLoads, type Activity, type NamedLoad } from "./activity";
+import { mergeLoads, mapRankings, sumLoads, type Activity, type NamedLoad } from "./activity";
 import { rankingTable } from "./activity-rows";
 import { keyLabel, parseKeyText } from "./key-text";
 
@@ -15,7 +15,7 @@ const readers = (count: number): NamedLoad[] =>
 function activityOf(loads: readonly NamedLoad[]): Activity {
   return {
     total: sumLoads(loads),
-    rankings: byRanking(() => busiest(loads)),
+    rankings: mapRankings(() => mergeLoads(loads)),
     seconds: [],
     slow: [],
     slowed: [],

@@ -1,6 +1,6 @@
 // Builds the tables of recent activity that the web UI and `quorate top` both show.
 import {
-  RANKED_SECONDS,
+  RANKING_WINDOW_SECONDS,
   ROWS_MAX,
   sortedLoads,
   sumLoads,
@@ -12,7 +12,7 @@ import {
   type Wait,
   type Waits,
 } from "./activity";
-import { durationText, numberText, percentText, shortened, sizeText } from "./amounts";
+import { durationText, numberText, percentText, truncateText, sizeText } from "./amounts";
 import { keyLabel } from "./key-text";
 import type { NamedWatchers } from "./watchers";
 
@@ -32,9 +32,9 @@ const TITLES: Readonly<Record<Ranking, string>> = {
 
 export function loadText({ total }: Activity): string {
   const [requests, writes] = [total.requests, total.writes - total.failedWrites].map((count) =>
-    numberText(count / RANKED_SECONDS),
+    numberText(count / RANKING_WINDOW_SECONDS),
   );
-  return `${requests} requests a second, ${writes} of them successful writes, in the last ${RANKED_SECONDS} seconds.`;
+  return `${requests} requests a second, ${writes} of them successful writes, in the last ${RANKING_WINDOW_SECONDS} seconds.`;
 }
 
 /** Returns the table of a ranking, with at most `rowsMax` rows. One further row sums up the remaining entries. */
@@ -56,11 +56,11 @@ export function rankingTable(
   return {
     head: [TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s", ...(hasKeys ? ["Recent key"] : [])],
     rows: shownLoads.map((load) => [
-      ranking === "prefixes" ? keyLabel(load.name) : shortened(load.name),
+      ranking === "prefixes" ? keyLabel(load.name) : truncateText(load.name),
       percentText(load[sortBy], total[sortBy]),
-      numberText(load.requests / RANKED_SECONDS),
-      numberText((load.writes - load.failedWrites) / RANKED_SECONDS),
-      sizeText(load.bytes / RANKED_SECONDS),
+      numberText(load.requests / RANKING_WINDOW_SECONDS),
+      numberText((load.writes - load.failedWrites) / RANKING_WINDOW_SECONDS),
+      sizeText(load.bytes / RANKING_WINDOW_SECONDS),
       ...(hasKeys ? [keyLabel(load.key ?? "", 60)] : []),
     ]),
   };
@@ -87,7 +87,7 @@ export function watcherTable({
   };
 }
 
-export function slowTable({ slow }: Activity, rowsMax: number): TextTable {
+export function slowRequestTable({ slow }: Activity, rowsMax: number): TextTable {
   return {
     head: ["Slow request", "Took", "Waited longest for", "Client", "When"],
     rows: slow
@@ -102,14 +102,14 @@ export function slowTable({ slow }: Activity, rowsMax: number): TextTable {
   };
 }
 
-export function slowedTable({ slowed }: Activity, rowsMax: number): TextTable {
-  const rate = (count: number): string => numberText(count / RANKED_SECONDS);
+export function throttlingTable({ slowed }: Activity, rowsMax: number): TextTable {
+  const rate = (count: number): string => numberText(count / RANKING_WINDOW_SECONDS);
   return {
     head: ["Slowed down", "Over quota/s", "Overload/s", "Delayed/s", "Mean delay"],
     rows: slowed
       .slice(0, rowsMax)
       .map(({ kind, name, overQuota, overloaded, delayed, waitedMs }) => [
-        shortened(`${kind} ${name}`, 60),
+        truncateText(`${kind} ${name}`, 60),
         rate(overQuota),
         rate(overloaded),
         rate(delayed),

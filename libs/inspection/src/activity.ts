@@ -1,9 +1,9 @@
-import { totalLatencies, type Latencies } from "./latencies";
+import { mergeLatencies, type Latencies } from "./latencies";
 
 /** The window of the rankings, in seconds. */
-export const RANKED_SECONDS = 10;
+export const RANKING_WINDOW_SECONDS = 10;
 /** How many seconds of history the charts and the list of slow requests cover. */
-export const KEPT_SECONDS = 300;
+export const ACTIVITY_HISTORY_SECONDS = 300;
 /** How many rows a ranking keeps for each sort order. It also limits the list of slow requests. */
 export const ROWS_MAX = 20;
 
@@ -118,33 +118,33 @@ export function mergeActivity(
       .flatMap(({ activity, ageSeconds }) =>
         select(activity).map((entry) => ({ ...entry, secondsAgo: entry.secondsAgo + ageSeconds })),
       )
-      .filter(({ secondsAgo }) => secondsAgo <= KEPT_SECONDS)
+      .filter(({ secondsAgo }) => secondsAgo <= ACTIVITY_HISTORY_SECONDS)
       .sort((a, b) => a.secondsAgo - b.secondsAgo);
   return {
     total: sumLoads(freshReports.map(({ activity }) => activity.total)),
-    rankings: byRanking((ranking) => busiest(freshReports.flatMap(({ activity }) => activity.rankings[ranking]))),
+    rankings: mapRankings((ranking) => mergeLoads(freshReports.flatMap(({ activity }) => activity.rankings[ranking]))),
     seconds: mergeSeconds(mergeByAge(({ seconds }) => seconds)),
     slow: mergeByAge(({ slow }) => slow).slice(0, ROWS_MAX),
-    slowed: mostSlowed(freshReports.flatMap(({ activity }) => activity.slowed)),
+    slowed: mostThrottled(freshReports.flatMap(({ activity }) => activity.slowed)),
   };
 }
 
-export function byRanking<T>(create: (ranking: Ranking) => T): Record<Ranking, T> {
+export function mapRankings<T>(create: (ranking: Ranking) => T): Record<Ranking, T> {
   return Object.fromEntries(RANKINGS.map((ranking) => [ranking, create(ranking)])) as Record<Ranking, T>;
 }
 
 /** Sums the loads with the same name, and returns the {@link topLoads}. Each sum keeps the `key` of its first load. */
-export function busiest(loads: readonly NamedLoad[]): NamedLoad[] {
+export function mergeLoads(loads: readonly NamedLoad[]): NamedLoad[] {
   const sums = [...Map.groupBy(loads, ({ name }) => name)].map(([name, group]) => ({
     ...group[0],
     name,
     ...sumLoads(group),
   }));
-  return heaviest(sums, ROWS_MAX);
+  return topLoads(sums, ROWS_MAX);
 }
 
 /** Returns the top `countMax` loads of each sort order, sorted by requests. Taking all orders keeps many fast readers from hiding a slow writer. */
-export function heaviest(loads: readonly NamedLoad[], countMax: number): NamedLoad[] {
+export function topLoads(loads: readonly NamedLoad[], countMax: number): NamedLoad[] {
   const byRequests = sortedLoads(loads, "requests");
   if (loads.length <= countMax) return byRequests;
   const selected = new Set(LOAD_ORDERS.flatMap((order) => sortedLoads(byRequests, order).slice(0, countMax)));
@@ -157,19 +157,19 @@ export function sortedLoads(loads: readonly NamedLoad[], sortBy: LoadOrder): Nam
 }
 
 /** Sums the throttling counters with the same kind and name, and returns the most throttled entries. */
-export function mostSlowed(entries: readonly Slowed[]): Slowed[] {
+export function mostThrottled(entries: readonly Slowed[]): Slowed[] {
   return [...Map.groupBy(entries, ({ kind, name }) => `${kind} ${name}`).values()]
-    .map((group) => ({ ...group[0]!, ...totalSetbacks(group) }))
-    .sort(bySetbacks)
+    .map((group) => ({ ...group[0]!, ...sumThrottling(group) }))
+    .sort(compareThrottling)
     .slice(0, ROWS_MAX);
 }
 
 /** A comparator that puts the most refusals first, and then the longest total delay. */
-export function bySetbacks(a: Setbacks, b: Setbacks): number {
+export function compareThrottling(a: Setbacks, b: Setbacks): number {
   return b.overloaded + b.overQuota - (a.overloaded + a.overQuota) || b.waitedMs - a.waitedMs;
 }
 
-export function totalSetbacks(counters: readonly Setbacks[]): Setbacks {
+export function sumThrottling(counters: readonly Setbacks[]): Setbacks {
   return {
     delayed: sum(counters, "delayed"),
     waitedMs: sum(counters, "waitedMs"),
@@ -207,7 +207,7 @@ function mergeSeconds(seconds: readonly Second[]): Second[] {
     failedWrites: sum(group, "failedWrites"),
     totalMs: sum(group, "totalMs"),
     longestMs: group.reduce((longest, { longestMs }) => Math.max(longest, longestMs), 0),
-    latencies: totalLatencies(group.map(({ latencies }) => latencies)),
+    latencies: mergeLatencies(group.map(({ latencies }) => latencies)),
   }));
 }
 

@@ -1,6 +1,6 @@
 // The diagnostic rules that `findProblems` applies to an overview. A rule returns `undefined` if it finds nothing wrong.
 import {
-  keptRevisionsText,
+  revisionRangeText,
   otherClusterText,
   recoveryCommand,
   remedyFor,
@@ -29,7 +29,7 @@ export interface Problem {
  *
  * @param extraSentences They are appended to the remedy's text, except those that are `false`.
  */
-export function advised(
+export function remedyFields(
   action: Remedy,
   ...extraSentences: readonly (string | false)[]
 ): Pick<Problem, "remedy" | "action"> {
@@ -46,32 +46,32 @@ const SCHEDULED_REMEDY =
   "Automatic compaction is on. Lower --auto-compaction-retention, use --auto-compaction-mode space, delete keys, or raise --quota-backend-bytes.";
 
 /** The warning for each compaction mode. A store that will be full within a day gets it once the fraction `usageRatio` of its quota is used. */
-const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { part: number; remedy: string }>> = {
+const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { usageRatio: number; remedy: string }>> = {
   off: {
-    part: 0.1,
+    usageRatio: 0.1,
     remedy:
       "Automatic compaction is off, and no client has compacted lately. Start the members with --auto-compaction-mode space.",
   },
   clients: {
-    part: 0.5,
+    usageRatio: 0.5,
     remedy:
       "Automatic compaction is off, but a client compacts. Add --auto-compaction-mode space, delete keys, or raise --quota-backend-bytes.",
   },
-  periodic: { part: 0.5, remedy: SCHEDULED_REMEDY },
-  revision: { part: 0.5, remedy: SCHEDULED_REMEDY },
+  periodic: { usageRatio: 0.5, remedy: SCHEDULED_REMEDY },
+  revision: { usageRatio: 0.5, remedy: SCHEDULED_REMEDY },
   space: {
-    part: 0.5,
+    usageRatio: 0.5,
     remedy:
       "Automatic compaction is on, and clients that write too much history are refused first. Lower --auto-compaction-retention, delete keys, or raise --quota-backend-bytes.",
   },
 };
 
 /** The state of the cluster that decides which remedies can work now. */
-export interface Situation {
+export interface RemedyContext {
   /** Whether the cluster has a leader. Membership changes need one. */
   readonly hasLeader: boolean;
   /** Whether `--auto-heal` is on. `undefined` if no member reports it, as with etcd. */
-  readonly heals: boolean | undefined;
+  readonly hasAutoHeal: boolean | undefined;
   /** The revision to which the cluster was restored. Missing if it doesn't come from a restore. */
   readonly restoredRevision?: number | undefined;
   /** The ids of the restored cluster's members that have not joined it yet. */
@@ -88,7 +88,7 @@ const AUTO_HEAL_HINT = "With --auto-heal, a member that has lost its data replac
 export function alarmProblem(
   type: string,
   memberId: string,
-  { hasLeader, heals: hasAutoHeal }: Situation = { hasLeader: true, heals: undefined },
+  { hasLeader, hasAutoHeal }: RemedyContext = { hasLeader: true, hasAutoHeal: undefined },
 ): Problem {
   const repairAdvice =
     hasAutoHeal === true
@@ -121,7 +121,7 @@ const REMOVAL_AFTER_SECONDS = 600;
  */
 export function unresponsiveMemberProblem(
   { name, id, isUnstarted = false, role, silentSince }: MemberOverview,
-  { hasLeader, heals: hasAutoHeal, restoredRevision, awaitedMembers }: Situation,
+  { hasLeader, hasAutoHeal, restoredRevision, awaitedMembers }: RemedyContext,
   time: number,
 ): Problem {
   const unresponsiveText = `it doesn't answer ${hasLeader ? "the other members" : "here"}`;
@@ -129,7 +129,7 @@ export function unresponsiveMemberProblem(
     subject: name,
     state: "warning",
     text: isUnstarted ? "it was added, and has never started" : unresponsiveText,
-    ...advised({ kind: "start", members: [name] }, ...extraSentences),
+    ...remedyFields({ kind: "start", members: [name] }, ...extraSentences),
   });
   // Until a member has joined the restored cluster, nobody knows which data are on its disk.
   if (restoredRevision !== undefined && awaitedMembers?.includes(id) === true && !isUnstarted)
@@ -158,7 +158,7 @@ export function unresponsiveMemberProblem(
 }
 
 /** Describes a member that responds to status requests, but acknowledges no writes to the leader. */
-export function absenceProblem({ name, id, peerUrls, absence }: MemberOverview): Problem | undefined {
+export function notAcknowledgingProblem({ name, id, peerUrls, absence }: MemberOverview): Problem | undefined {
   if (absence === undefined) return undefined;
   const problem = { subject: name, state: "warning" } as const;
   if (absence === "snapshot")
@@ -170,7 +170,7 @@ export function absenceProblem({ name, id, peerUrls, absence }: MemberOverview):
   const isStalled = absence === "stalled";
   const reason = isStalled ? "its log doesn't grow" : "the leader doesn't hear it";
   const suspect = isStalled ? "disk" : "network";
-  const { action, remedy } = advised({ kind: "replace-member", name, id, peerUrls });
+  const { action, remedy } = remedyFields({ kind: "replace-member", name, id, peerUrls });
   return {
     ...problem,
     text: `it runs, but acknowledges no writes: ${reason}`,
@@ -190,7 +190,7 @@ export function noLeaderProblem(members: readonly MemberOverview[] = []): Proble
     const other = state!.machine?.otherCluster;
     return other?.split === "held" || other?.restorePoints !== undefined;
   });
-  if (conflicted !== undefined) return twoClustersProblem(conflicted);
+  if (conflicted !== undefined) return otherClusterProblem(conflicted);
   const logEndOf = ({ state }: MemberOverview): LogEnd => state!.machine?.lastEntry ?? { term: 0, index: 0 };
   const [newest] = responding.toSorted(
     (a, b) => logEndOf(b).term - logEndOf(a).term || logEndOf(b).index - logEndOf(a).index,
@@ -208,13 +208,13 @@ export function noLeaderProblem(members: readonly MemberOverview[] = []): Proble
       subject: "leader",
       state: "error",
       text: `${newest!.name} was restored to revision ${restoredRevision}, and waits for a majority`,
-      ...advised({ kind: "start-after-restore", members: advice.silent }),
+      ...remedyFields({ kind: "start-after-restore", members: advice.silent }),
     };
   return {
     subject: "leader",
     state: "error",
     text: "this member has no leader, because a majority of its voters doesn't run (quorum loss), or because it is cut off from them (network partition)",
-    ...advised(advice),
+    ...remedyFields(advice),
   };
 }
 
@@ -240,7 +240,7 @@ export function missingVotersProblem(members: readonly MemberOverview[]): Proble
  *
  * @param membersWithLeader The members that do have a leader, each with its client URLs.
  */
-export function cutOffProblem(membersWithLeader: readonly Pick<MemberOverview, "name" | "clientUrls">[]): Problem {
+export function partitionProblem(membersWithLeader: readonly Pick<MemberOverview, "name" | "clientUrls">[]): Problem {
   const names = membersWithLeader.map(({ name }) => name).join(", ");
   const urls = membersWithLeader.flatMap(({ clientUrls }) => clientUrls).join();
   return {
@@ -252,12 +252,12 @@ export function cutOffProblem(membersWithLeader: readonly Pick<MemberOverview, "
 }
 
 /** Describes quarantined data with writes that the cluster may lack. */
-export function keptWritesProblem(name: string, quarantined: KeptWrites): Problem {
+export function quarantinedWritesProblem(name: string, quarantined: KeptWrites): Problem {
   return {
     subject: "kept writes",
     state: quarantined.isUnconfirmed === true ? "error" : "warning",
-    text: `${name} has quarantined ${keptRevisionsText(quarantined)} in ${quarantined.path}, which the cluster may lack`,
-    ...advised(
+    text: `${name} has quarantined ${revisionRangeText(quarantined)} in ${quarantined.path}, which the cluster may lack`,
+    ...remedyFields(
       { kind: "read-kept-writes", path: quarantined.path },
       `Remove ${quarantined.path} when you no longer need it.`,
     ),
@@ -290,7 +290,7 @@ export function watchProblem(text: string): Problem {
  *
  * @param member The member that has detected the other cluster.
  */
-export function twoClustersProblem({ name, state: memberState }: MemberOverview): Problem {
+export function otherClusterProblem({ name, state: memberState }: MemberOverview): Problem {
   const { otherCluster, dataDir } = memberState!.machine!;
   const other = otherCluster!;
   const isHarmless =
@@ -300,7 +300,7 @@ export function twoClustersProblem({ name, state: memberState }: MemberOverview)
     subject: "two clusters",
     state,
     text: otherClusterText(other),
-    ...advised(remedyFor(other, { name, dataDir })),
+    ...remedyFields(remedyFor(other, { name, dataDir })),
   };
 }
 
@@ -395,7 +395,7 @@ export function spaceProblem(
 ): Problem | undefined {
   const { usedBytes, quotaBytes, keptBytes = 0, secondsLeft, compaction } = space;
   // etcd reports no compaction mode, and a newer build may report one that this build doesn't know.
-  const { part: usageRatio, remedy } = (compaction && SPACE_ADVICE[compaction]) ?? { part: 0.5, remedy: GENERAL_REMEDY };
+  const { usageRatio, remedy } = (compaction && SPACE_ADVICE[compaction]) ?? { usageRatio: 0.5, remedy: GENERAL_REMEDY };
   const isFullSoon = keptBytes > usageRatio * quotaBytes && (secondsLeft ?? Infinity) < DAY_SECONDS;
   if (quotaBytes === 0 || (!isFullSoon && usedBytes <= QUOTA_USAGE_RATIO_MAX * quotaBytes)) return undefined;
   const text = [
@@ -454,7 +454,7 @@ export function backupProblems(backups: BackupFacts): Problem[] {
     ];
   return [
     unconfirmedProblem,
-    backupProblem,
+    lateBackupProblem,
     verificationProblem,
     foreignBackupsProblem,
     unusableBackupsProblem,
@@ -472,7 +472,7 @@ function unconfirmedProblem(backups: BackupFacts): Problem | undefined {
 }
 
 /** Checks only whether backups are missing, overdue or lagging. {@link backupProblems} applies all rules. */
-export function backupProblem(backups: BackupFacts): Problem | undefined {
+export function lateBackupProblem(backups: BackupFacts): Problem | undefined {
   const { late, last, lastFailure, continuous, lagMs = 0, unconfirmed } = backups;
   const isBehind = continuous === true && lagMs > BACKUP_LAG_MS_MAX;
   if (!late && !isBehind && last !== undefined) return undefined;

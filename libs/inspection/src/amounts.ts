@@ -26,7 +26,7 @@ export function percentText(part: number, total: number): string {
 }
 
 /** Truncates a text that would not fit into a table, and appends an ellipsis. */
-export function shortened(text: string, lengthMax = 120): string {
+export function truncateText(text: string, lengthMax = 120): string {
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}…`;
 }
 
@@ -35,6 +35,6 @@ export function shortened(text: string, lengthMax = 120): string {
  *
  * @param time In milliseconds since 1970.
  */
-export function minuteText(time: number): string {
+export function formatUtcMinute(time: number): string {
   return `${new Date(time).toISOString().slice(0, 16).replace("T", " ")} UTC`;
 }

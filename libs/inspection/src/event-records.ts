@@ -44,7 +44,7 @@ export interface TimelineResponse {
 /** How many events of each kind are retained, the newest ones. The limit is per kind, so that a frequent kind can't evict a rare one. */
 export const EVENTS_PER_KIND_MAX = 100;
 /** Frequent events are aggregated into one record for each period of this length. */
-export const SUM_MS = 10 * 60_000;
+export const AGGREGATION_PERIOD_MS = 10 * 60_000;
 export const EVENT_TEXT_MAX = 300;
 
 const WARNING_KINDS: ReadonlySet<EventKind> = new Set([
@@ -67,12 +67,12 @@ const ROOT_ONLY_KINDS: ReadonlySet<EventKind> = new Set([
 ] as const);
 
 /** Returns the id of the aggregated event for the period that contains `time`. */
-export function sumId(name: string, time: number): string {
-  return `${name}/${Math.floor(time / SUM_MS)}`;
+export function aggregatedEventId(name: string, time: number): string {
+  return `${name}/${Math.floor(time / AGGREGATION_PERIOD_MS)}`;
 }
 
 /** Merges two records of one event. The earliest record supplies the text, but in an aggregated event the latest occurrence does. */
-export function mergedRecord(a: EventRecord, b: EventRecord): EventRecord {
+export function mergeEventRecord(a: EventRecord, b: EventRecord): EventRecord {
   const order = (b.until ?? 0) - (a.until ?? 0) || a.time - b.time || (a.text <= b.text ? -1 : 1);
   const preferred = order < 0 ? a : b;
   if (preferred.counts === undefined) return preferred;
@@ -83,11 +83,11 @@ export function mergedRecord(a: EventRecord, b: EventRecord): EventRecord {
 }
 
 /** Merges the records of several members, and drops the oldest of each kind beyond the limit. The result is sorted oldest first. */
-export function mergedRecords(records: Iterable<EventRecord>): EventRecord[] {
+export function mergeEventRecords(records: Iterable<EventRecord>): EventRecord[] {
   const byId = new Map<string, EventRecord>();
   for (const record of records) {
     const existing = byId.get(record.id);
-    byId.set(record.id, existing === undefined ? record : mergedRecord(existing, record));
+    byId.set(record.id, existing === undefined ? record : mergeEventRecord(existing, record));
   }
   const sorted = [...byId.values()].sort((a, b) => a.time - b.time || (a.id < b.id ? -1 : 1));
   const remainingByKind = new Map<string, number>();

@@ -25,7 +25,7 @@ export function assessFaultTolerance({
   members,
   serviceCounts,
 }: Pick<Overview, "members" | "serviceCounts">): FaultTolerance {
-  const { spare, state } = assessQuorum(members);
+  const { margin: spare, state } = assessQuorum(members);
   if (spare <= 0) return { failures: 0, state, text: "one more failure stops the cluster" };
   const services = listServiceCounts(serviceCounts);
   const { isDevelopment } = serviceCounts;
@@ -55,7 +55,7 @@ export function assessFaultTolerance({
 
 /** Returns a warning if the quorum would survive a failure, but a service is a single point of failure. */
 export function singleServiceProblem({ members, serviceCounts }: BasicOverview): Problem | undefined {
-  if (serviceCounts === undefined || serviceCounts.isDevelopment || assessQuorum(members).spare <= 0)
+  if (serviceCounts === undefined || serviceCounts.isDevelopment || assessQuorum(members).margin <= 0)
     return undefined;
   const single = listServiceCounts(serviceCounts).filter(({ running }) => running <= 1);
   if (single.length === 0) return undefined;

@@ -9,11 +9,11 @@ const BUCKETS_PER_DOUBLING = 3;
 /** The lower bound of bucket 0, which also counts all faster requests. */
 const SHORTEST_MS = 1 / 32;
 /** The number of buckets. The last one begins at two minutes, and has no upper bound. */
-export const LATENCY_RANGES = 67;
+export const LATENCY_BUCKETS = 67;
 
 export function latencyBucketOf(ms: number): number {
   if (ms <= SHORTEST_MS) return 0;
-  return Math.min(LATENCY_RANGES - 1, Math.floor(BUCKETS_PER_DOUBLING * Math.log2(ms / SHORTEST_MS)));
+  return Math.min(LATENCY_BUCKETS - 1, Math.floor(BUCKETS_PER_DOUBLING * Math.log2(ms / SHORTEST_MS)));
 }
 
 /**
@@ -28,9 +28,9 @@ export function trimLatencies(counts: Uint32Array): Latencies | undefined {
 }
 
 /** Merges histograms. Unlike percentiles, bucket counts can be summed across gateways and seconds. */
-export function totalLatencies(histograms: readonly (Latencies | undefined)[]): Latencies | undefined {
+export function mergeLatencies(histograms: readonly (Latencies | undefined)[]): Latencies | undefined {
   if (histograms.length === 1) return histograms[0];
-  const total = new Uint32Array(LATENCY_RANGES);
+  const total = new Uint32Array(LATENCY_BUCKETS);
   for (const histogram of histograms)
     histogram?.counts.forEach((count, index) => (total[histogram.first + index]! += count));
   return trimLatencies(total);

@@ -1,24 +1,24 @@
 import { isMajority } from "@quorate/quorum";
 import {
-  absenceProblem,
+  notAcknowledgingProblem,
   addressProblem,
   alarmProblem,
   backupProblems,
   healingProblem,
-  keptWritesProblem,
+  quarantinedWritesProblem,
   lagProblem,
   missingVotersProblem,
   noLeaderProblem,
   unresponsiveMemberProblem,
   spaceProblem,
-  twoClustersProblem,
+  otherClusterProblem,
   unstartedVoterProblem,
   versionProblem,
   watchProblem,
   type Problem,
-  type Situation,
+  type RemedyContext,
 } from "./advice";
-import { durationText, numberText, sizeText, minuteText } from "./amounts";
+import { durationText, numberText, sizeText, formatUtcMinute } from "./amounts";
 import { assessFaultTolerance, singleServiceProblem } from "./fault-tolerance";
 import {
   HEALING_SETTING,
@@ -48,15 +48,15 @@ const WATCH_LAG_MAX = 10_000;
 /** The clock skew above which members get a warning. It leaves a margin, because the responses for one overview may be two seconds apart. */
 const CLOCK_SKEW_MS_MAX = 5000;
 
-export interface Verdict {
+export interface HealthSummary {
   readonly state: "ok" | Problem["state"];
   readonly text: string;
 }
 
 /** Says whether the cluster works, and how many more failures it survives. */
-export function summarizeHealth(overview: Overview): Verdict {
+export function summarizeHealth(overview: Overview): HealthSummary {
   const { members, alarms, watchFault } = overview;
-  const { voters, up, spare: margin } = assessQuorum(members);
+  const { voters, up, margin } = assessQuorum(members);
   const countText = `${up} of ${voters} voting members ${up === 1 ? "is" : "are"} up.`;
   if (overview.isWithoutBroker === true && !getRemedyContext(overview).hasLeader)
     return { state: "error", text: "This gateway has no broker, so it can't reach the members." };
@@ -93,7 +93,7 @@ export function findProblems(overview: BasicOverview, context = getRemedyContext
     : undefined;
   // Without a broker all members seem unresponsive, so the advice to start them or to recover would be wrong.
   if (brokerProblem?.state === "error") return [brokerProblem, ...machineProblems({ ...overview, watchFault: undefined })];
-  const blockingVoterProblem = context.hasLeader ? undefined : majorityProblem(overview);
+  const blockingVoterProblem = context.hasLeader ? undefined : blockedQuorumProblem(overview);
   // If no member answers, the gateway knows nothing about their leader.
   const isLeaderless = !context.hasLeader && members.some(({ state }) => state !== undefined);
   const witness = witnessProblem(members);
@@ -141,11 +141,11 @@ function errorsFirst(a: Problem, b: Problem): number {
 }
 
 /** Derives the context for remedies from an overview. A leader without a quorum doesn't count: it takes a moment to step down, and can change nothing meanwhile. */
-export function getRemedyContext({ members }: BasicOverview): Situation {
+export function getRemedyContext({ members }: BasicOverview): RemedyContext {
   const settings = members.flatMap(({ state }) => state?.machine?.settings[HEALING_SETTING] ?? []);
   return {
     hasLeader: members.some(({ role }) => role === "leader") && hasMajority(members),
-    heals: settings.length === 0 ? undefined : settings.every((setting) => setting === "on"),
+    hasAutoHeal: settings.length === 0 ? undefined : settings.every((setting) => setting === "on"),
     restoredRevision: members.flatMap(({ state }) => state?.machine?.restoredRevision ?? [])[0],
     awaitedMembers: members.find(({ state }) => state?.machine?.awaitedMembers)?.state!.machine!
       .awaitedMembers,
@@ -158,12 +158,12 @@ function hasMajority(members: readonly MemberOverview[]): boolean {
     assessQuorum(
       members.map(({ id, role, state }) => ({ id, role, state: state && {} })),
       summarizeWitness(members),
-    ).spare >= 0
+    ).margin >= 0
   );
 }
 
 /** Returns a problem if a voter that has never started costs the quorum. */
-export function majorityProblem({ members }: BasicOverview): Problem | undefined {
+export function blockedQuorumProblem({ members }: BasicOverview): Problem | undefined {
   return unstartedVoterProblem(
     members
       .filter(isShownAsVoter)
@@ -177,7 +177,7 @@ export function machineProblems({ members, details, time, watchFault }: BasicOve
     ...otherClusterProblems(members),
     ...members.flatMap((member) => addressProblem(member, members) ?? []),
     ...members.flatMap(({ name, state }) =>
-      (state?.machine?.keptWrites ?? []).map((quarantined) => keptWritesProblem(name, quarantined)),
+      (state?.machine?.keptWrites ?? []).map((quarantined) => quarantinedWritesProblem(name, quarantined)),
     ),
     ...(watchFault === undefined ? [] : [watchProblem(watchFault)]),
     ...spaceProblems(members, details?.growingPrefix),
@@ -192,19 +192,19 @@ export function machineProblems({ members, details, time, watchFault }: BasicOve
   ];
 }
 
-function memberProblem(member: MemberOverview, context: Situation, time: number): Problem | undefined {
+function memberProblem(member: MemberOverview, context: RemedyContext, time: number): Problem | undefined {
   const { name, state } = member;
   if (state === undefined) return unresponsiveMemberProblem(member, context, time);
   // This is only a warning: one faulty member stops no writes by itself. `assessQuorum` judges the quorum.
   if (state.fault !== undefined)
     return { subject: name, state: "warning", text: state.fault, remedy: "See the log of this member." };
-  return absenceProblem(member) ?? lagProblem(name, state.lagEntries);
+  return notAcknowledgingProblem(member) ?? lagProblem(name, state.lagEntries);
 }
 
 function otherClusterProblems(members: readonly MemberOverview[]): Problem[] {
   return members
     .filter(({ state }) => state?.machine?.otherCluster !== undefined)
-    .map(twoClustersProblem)
+    .map(otherClusterProblem)
     .sort(errorsFirst)
     .slice(0, 1);
 }
@@ -284,7 +284,7 @@ function gatewayProblems(
       subject: name,
       state: seconds < 0 ? "error" : "warning",
       text: `the certificate of ${flag} ${seconds < 0 ? "has expired" : `expires in ${durationText(seconds)}`}`,
-      remedy: `Renew ${path}: from ${minuteText(expiresAt)} on, new TLS connections that use it fail. Replaced files are read without a restart.`,
+      remedy: `Renew ${path}: from ${formatUtcMinute(expiresAt)} on, new TLS connections that use it fail. Replaced files are read without a restart.`,
     });
   }
   if (watchLag > WATCH_LAG_MAX)

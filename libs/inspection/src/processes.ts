@@ -46,7 +46,7 @@ export interface ServiceCounts {
 export const DEVELOPMENT_BROKER = "broker1";
 
 /** How often a separate service sends its heartbeat to the members. */
-export const PRESENCE_MS = 2000;
+export const PRESENCE_INTERVAL_MS = 2000;
 
 /** A credential with an expiry, by which a process logs in to the brokers or to S3. Times are milliseconds since 1970. */
 export interface CredentialFacts {

@@ -1,5 +1,5 @@
 import type { Problem } from "./advice";
-import { durationText, numberText, shortened } from "./amounts";
+import { durationText, numberText, truncateText } from "./amounts";
 import type { QueueFacts } from "./queues";
 
 const WAIT_SECONDS_MAX = 15 * 60;
@@ -11,12 +11,12 @@ export function queueProblems(queues: readonly QueueFacts[]): Problem[] {
   );
   const candidates = worstFirst.flatMap(({ name, dead, isPaused, oldestSeconds = 0 }) => [
     dead > 0 && {
-      text: `${shortened(name)} has ${numberText(dead)} dead ${dead === 1 ? "job" : "jobs"}`,
+      text: `${truncateText(name)} has ${numberText(dead)} dead ${dead === 1 ? "job" : "jobs"}`,
       remedy:
         "See why with `quorate queue dead`. Then use `quorate queue retry` or `quorate queue delete-dead`.",
     },
     oldestSeconds > WAIT_SECONDS_MAX && {
-      text: `a job of ${shortened(name)} has waited for ${durationText(oldestSeconds)}`,
+      text: `a job of ${truncateText(name)} has waited for ${durationText(oldestSeconds)}`,
       remedy:
         isPaused === true
           ? "The queue is paused. `quorate queue resume` lets its workers go on."

@@ -1,6 +1,6 @@
 // The work queues of the client library, as the web UI, `quorate doctor` and the metrics show them.
 import type { TextTable } from "./activity-rows";
-import { durationText, numberText, shortened } from "./amounts";
+import { durationText, numberText, truncateText } from "./amounts";
 
 /** How many queues a member reports. It may add as many again that have dead jobs. */
 export const QUEUES_MAX = 100;
@@ -33,7 +33,7 @@ export function queueTable(queues: readonly QueueFacts[]): TextTable {
   return {
     head: ["Queue", "Waiting", "Delayed", "Running", "Dead", "Oldest waits for"],
     rows: queues.map((queue) => [
-      shortened(queue.name, 60) + (queue.isPaused === true ? " (paused)" : ""),
+      truncateText(queue.name, 60) + (queue.isPaused === true ? " (paused)" : ""),
       ...JOB_STATES.map((state) => numberText(queue[state])),
       queue.oldestSeconds ? durationText(queue.oldestSeconds) : "",
     ]),

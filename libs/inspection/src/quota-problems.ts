@@ -1,5 +1,5 @@
 import type { Problem } from "./advice";
-import { percentText, shortened } from "./amounts";
+import { percentText, truncateText } from "./amounts";
 import { quotaAmountText, type QuotaGauge, type QuotaLimitName } from "./quotas";
 
 const WARNING_USAGE_RATIO = 0.8;
@@ -27,7 +27,7 @@ export function fullQuotaProblems(gauges: readonly QuotaGauge[]): Problem[] {
       subject: "quota",
       state: "warning",
       text:
-        `${kind} ${shortened(name)} uses ${percentText(used, limit)} of its quota on ${resource}: ` +
+        `${kind} ${truncateText(name)} uses ${percentText(used, limit)} of its quota on ${resource}: ` +
         `${quotaAmountText(resource, used)} of ${quotaAmountText(resource, limit)}`,
       remedy: `${REMEDIES[resource]!}, or set the quota again with a higher --${resource}.`,
     }));

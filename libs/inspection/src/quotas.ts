@@ -1,6 +1,6 @@
 // The utilization of quotas, as commands, the web UI and the metrics show it.
 import type { TextTable } from "./activity-rows";
-import { numberText, percentText, shortened, sizeText } from "./amounts";
+import { numberText, percentText, truncateText, sizeText } from "./amounts";
 
 /** Maps the name of each quota limit, as flags and metrics spell it, to its field in the API. */
 export const QUOTA_LIMITS = {
@@ -42,7 +42,7 @@ export function toQuotaGauges(
   return gauges;
 }
 
-export function fullestFirst(gauges: readonly QuotaGauge[]): QuotaGauge[] {
+export function sortByUtilization(gauges: readonly QuotaGauge[]): QuotaGauge[] {
   return gauges.toSorted((a, b) => b.used / b.limit - a.used / a.limit);
 }
 
@@ -57,7 +57,7 @@ export function quotaTable(gauges: readonly QuotaGauge[], rowsMax: number): Text
     rows: gauges
       .slice(0, rowsMax)
       .map(({ kind, name, resource, limit, used }) => [
-        shortened(`${kind} ${name}`, 60),
+        truncateText(`${kind} ${name}`, 60),
         resource,
         quotaAmountText(resource, used),
         quotaAmountText(resource, limit),

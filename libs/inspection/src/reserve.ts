@@ -1,11 +1,11 @@
-import { spareVotersOverLinks } from "@quorate/quorum";
+import { faultToleranceOverLinks } from "@quorate/quorum";
 import type { Problem } from "./advice";
 import type { MachineFacts, MemberOverview, MemberState } from "./overview";
 import { isShownAsVoter } from "./shown-role";
 import { summarizeWitness } from "./witness";
 
 /** The fields of a member that decide whether it counts towards a quorum. */
-export type Participant = Pick<MemberOverview, "role" | "absence"> & {
+export type QuorumMember = Pick<MemberOverview, "role" | "absence"> & {
   readonly id?: string;
   readonly state?:
     | (Pick<MemberState, "fault"> & {
@@ -15,23 +15,23 @@ export type Participant = Pick<MemberOverview, "role" | "absence"> & {
 };
 
 /** How many voters are up, and how far the cluster is from losing its quorum. */
-export interface Reserve {
+export interface QuorumStatus {
   readonly voters: number;
   /** The voters that would acknowledge a write now. */
   readonly up: number;
   /** How many more voters may fail. If negative, that many voters are missing for a quorum. */
-  readonly spare: number;
+  readonly margin: number;
   readonly state: "ok" | Problem["state"];
 }
 
 /** True if the member answers, can serve, and takes part in the leader's Raft. */
-export function isUp({ state, absence }: Participant): boolean {
+export function isUp({ state, absence }: QuorumMember): boolean {
   return state !== undefined && (state.fault ?? absence) === undefined;
 }
 
 /** Whether the link between two members works. It counts as broken only if both report the other as unreachable. If only one does, the other has just started. */
-export function canTalk(a: Participant, b: Participant): boolean {
-  const reportsUnreachable = ({ state }: Participant, { id = "" }: Participant): boolean =>
+export function canReachEachOther(a: QuorumMember, b: QuorumMember): boolean {
+  const reportsUnreachable = ({ state }: QuorumMember, { id = "" }: QuorumMember): boolean =>
     state?.machine?.unreached.includes(id) === true;
   return !reportsUnreachable(a, b) || !reportsUnreachable(b, a);
 }
@@ -41,17 +41,17 @@ export function canTalk(a: Participant, b: Participant): boolean {
  *
  * @param witness The state of the witness. Needed if `members` omits the members' reports about it.
  */
-export function assessQuorum(members: readonly Participant[], witness = summarizeWitness(members)): Reserve {
+export function assessQuorum(members: readonly QuorumMember[], witness = summarizeWitness(members)): QuorumStatus {
   const voters = members.filter(isShownAsVoter);
   const up = voters.filter(isUp);
-  const margin = spareVotersOverLinks(up, voters.length, canTalk, {
+  const margin = faultToleranceOverLinks(up, voters.length, canReachEachOther, {
     isOpen: witness?.state === "open",
     isHalfUp: witness?.half?.every((id) => up.some((voter) => voter.id === id)) === true,
   });
   // A single voter is the operator's choice, and a warning that never ends would hide other warnings.
   const isAtRisk = up.length < voters.length || (margin === 0 && voters.length > 1);
   const state = margin < 0 ? "error" : isAtRisk ? "warning" : "ok";
-  return { voters: voters.length, up: up.length, spare: margin, state };
+  return { voters: voters.length, up: up.length, margin, state };
 }
 
 /** Returns one warning for all pairs of members that run, but can't reach each other. */
@@ -59,7 +59,7 @@ export function linkProblem(members: readonly MemberOverview[]): Problem | undef
   const pairs = members.flatMap((member, index) =>
     members
       .slice(index + 1)
-      .filter((other) => !canTalk(member, other))
+      .filter((other) => !canReachEachOther(member, other))
       .map((other) => `${member.name} and ${other.name}`),
   );
   if (pairs.length === 0) return undefined;

@@ -1,5 +1,5 @@
 import type { Problem } from "./advice";
-import { durationText, minuteText } from "./amounts";
+import { durationText, formatUtcMinute } from "./amounts";
 import type { BrokerFacts, OwnedCredential, ServiceOverview } from "./processes";
 
 /** Returns a warning for each separate service that has vanished without a graceful shutdown. A member that is down is reported elsewhere. */
@@ -42,7 +42,7 @@ export function expiryText({ source, expiresAt }: OwnedCredential, time: number)
 export function credentialProblem(credential: OwnedCredential, time: number): Problem | undefined {
   const { owner, path, expiresAt, renewBy } = credential;
   if (time < renewBy) return undefined;
-  const effect = `from ${minuteText(expiresAt)} on, it is refused`;
+  const effect = `from ${formatUtcMinute(expiresAt)} on, it is refused`;
   return {
     subject: owner,
     state: expiresAt <= time ? "error" : "warning",

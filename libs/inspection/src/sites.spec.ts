@@ -62,14 +62,14 @@ describe("two members that can't reach each other", () => {
 
   it("are no majority, and are named", () => {
     const members = [a, member("2", "b", { unreached: ["1"] }), c];
-    expect(assessQuorum(members)).toMatchObject({ up: 3, spare: 0, state: "warning" });
+    expect(assessQuorum(members)).toMatchObject({ up: 3, margin: 0, state: "warning" });
     expect(survived(members)).toEqual(["a", "b"]);
     expect(linkProblem(members)?.text).toMatch(/each other: m1 and m2$/);
   });
 
   it("are one if only one of them says so, as just after a start", () => {
     const members = [a, member("2", "b"), c];
-    expect(assessQuorum(members).spare).toBe(1);
+    expect(assessQuorum(members).margin).toBe(1);
     expect(linkProblem(members)).toBeUndefined();
   });
 });

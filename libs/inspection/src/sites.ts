@@ -37,7 +37,7 @@ export function groupBySite(members: readonly MemberOverview[]): SiteOverview[] 
       name,
       members: membersAt(name).map((member) => member.name),
       down: membersAt(name).flatMap((member) => (isUp(member) ? [] : member.name)),
-      isLossSurvived: assessQuorum(withoutSite, summarizeWitness(members)).spare >= 0,
+      isLossSurvived: assessQuorum(withoutSite, summarizeWitness(members)).margin >= 0,
       ...(standbySitesOf(members, isShownAsVoter).includes(name) && { standby: { lag: mostUpToDate?.lag } }),
       roundTrips: names.flatMap((site) => {
         const times = membersAt(name).flatMap(({ state }) =>

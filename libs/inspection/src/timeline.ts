@@ -67,7 +67,7 @@ export function downSince(events: readonly ClusterEvent[], memberId: string): nu
 }
 
 /** Formats a time in ISO 8601, in UTC and to the second. */
-export function clockText(time: number): string {
+export function formatUtcSecond(time: number): string {
   return new Date(time).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
@@ -76,7 +76,7 @@ export function revisionTimeText({ earliest, latest }: Pick<RevisionTime, "earli
   const middle = Math.round((earliest + latest) / 2000) * 1000;
   const seconds = Math.max(1, Math.max(middle - earliest, latest - middle) / 1000);
   const [size, unit] = UNITS.find(([size]) => seconds >= 2 * size) ?? [1, "s"];
-  return `${clockText(middle)} ±${Math.ceil(seconds / size)} ${unit}`;
+  return `${formatUtcSecond(middle)} ±${Math.ceil(seconds / size)} ${unit}`;
 }
 
 const UNITS = [

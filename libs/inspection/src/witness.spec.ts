@@ -44,7 +44,7 @@ describe("the reserve of a cluster with a witness", () => {
     [[{}, { object: "old" }], 0, /until then losing half of the voters loses quorum/],
   ])("is for %j the loss of %i", (facts, spare, text) => {
     const members = voters(...facts);
-    expect(assessQuorum(members).spare).toBe(spare);
+    expect(assessQuorum(members).margin).toBe(spare);
     expect(witnessProblem(members)?.text).toEqual(text && expect.stringMatching(text));
   });
 

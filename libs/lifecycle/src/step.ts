@@ -1,13 +1,13 @@
 import type { Lineage } from "@quorate/lineage";
 import type { StartWarning, RefusalReason, WaitReason } from "./advice";
-import type { Network, Question, UnfinishedWork } from "./facts";
+import type { BrokerNetwork, HostQuery, UnfinishedWork } from "./facts";
 import type { Identity, MemberRecord } from "./record";
 
 /** What a starting member does next. Each step is idempotent, so the next start resumes where a killed one has ended. */
 export type Step =
-  | { readonly kind: "ask"; readonly question: Question }
+  | { readonly kind: "ask"; readonly query: HostQuery }
   | { readonly kind: "finish"; readonly work: UnfinishedWork }
-  | { readonly kind: "connect"; readonly network: Network }
+  | { readonly kind: "connect"; readonly network: BrokerNetwork }
   /** Writes the record. `warning` is logged once the record is on disk. */
   | { readonly kind: "write"; readonly record: MemberRecord; readonly warning?: StartWarning | undefined }
   | { readonly kind: "quarantine"; readonly part: QuarantinedPart; readonly warning: StartWarning }
@@ -49,8 +49,8 @@ export interface Run {
   readonly warnings: readonly StartWarning[];
 }
 
-export function ask(query: Question): Step {
-  return { kind: "ask", question: query };
+export function ask(query: HostQuery): Step {
+  return { kind: "ask", query };
 }
 
 export function write(record: MemberRecord, warning?: StartWarning): Step {

@@ -3,11 +3,11 @@ import type { Ancestor, Lineage } from "@quorate/lineage";
 import type { PeerServerInfo, ReviewInput, SideReport } from "../src/facts";
 import type { Side } from "../src/record";
 import type { Review } from "../src/running";
-import { reviewed } from "./running-member";
-import { FORK, serverInfo, REPLACED_AT, RUN } from "./starting-member";
+import { runReview } from "./running-member";
+import { FORK, serverInfo, REPLACED_AT, USED_RECORD } from "./starting-member";
 
-export const OLD: Lineage = { clusterId: 8n, mark: 5, ancestors: [] };
-export const REPLACED: Ancestor = {
+export const OLD_LINEAGE: Lineage = { clusterId: 8n, mark: 5, ancestors: [] };
+export const REPLACED_ANCESTOR: Ancestor = {
   clusterId: 8n,
   mark: 5,
   fork: FORK,
@@ -15,9 +15,9 @@ export const REPLACED: Ancestor = {
   isInPlace: true,
   nextRevision: 1000,
 };
-export const NEW: Lineage = { clusterId: 9n, ancestors: [REPLACED] };
+export const NEW_LINEAGE: Lineage = { clusterId: 9n, ancestors: [REPLACED_ANCESTOR] };
 export const SUCCESSOR_RECOVERY_ID = { clusterId: 9n, orderedAt: REPLACED_AT };
-export const OUTLIVING = { ...OLD, outlived: [SUCCESSOR_RECOVERY_ID] };
+export const OUTLIVING_LINEAGE = { ...OLD_LINEAGE, outlived: [SUCCESSOR_RECOVERY_ID] };
 export const FENCED: Side = { state: "fenced", clusterId: 8n, otherSide: { ...SUCCESSOR_RECOVERY_ID, nextRevision: 1000 } };
 export const SERVING: Side = { state: "serving", clusterId: 9n, otherSide: { clusterId: 8n, orderedAt: 0 } };
 
@@ -32,7 +32,7 @@ export const AFTER_FAILOVER = { clusterId: 0x19n, ancestors: [FAILED_OVER] };
 export const FOLLOWER_INTENT = { lineage: AFTER_FAILOVER, isSource: false };
 export const REQUEST = {
   clusterId: 0x19n,
-  source: OLD,
+  source: OLD_LINEAGE,
   fork: FORK,
   others: [],
   confirmedAt: REPLACED_AT,
@@ -52,5 +52,5 @@ export function sideReport(state: SideReport["state"]): SideReport {
 
 /** Reviews a member of one side, which has only just met the other. */
 export function reviewInCluster(lineage: Lineage, overrides: Partial<ReviewInput>, hasLeader = true): Review {
-  return reviewed({ lineage, record: RUN, metMs: 0, ...overrides }, 1, hasLeader);
+  return runReview({ lineage, record: USED_RECORD, otherBrokersSeenMs: 0, ...overrides }, 1, hasLeader);
 }

@@ -1,4 +1,4 @@
-import type { Flags, Notice, ReviewInput } from "../src/facts";
+import type { Flags, PeerLeaderNotice, ReviewInput } from "../src/facts";
 import { ACTIVE_RECORD, applyChange, type Addresses, type MemberRecord } from "../src/record";
 import { review, type Review } from "../src/running";
 import { FLAGS } from "./starting-member";
@@ -19,28 +19,28 @@ export function createReviewInput(overrides: Partial<ReviewInput>, initialMember
   const own = { clusterId, revision: 5, lastIndex: 9, appliedIndex: 9, hasLeader };
   return {
     flags,
-    own,
+    ownStatus: own,
     record: ACTIVE_RECORD,
     cluster: "c",
     lineage: OWN_LINEAGE,
     memberId: 1n,
     members: [],
     responses: {},
-    metMs: LONG_MS,
-    writes: { after: 0, isUnused: false, lacks: () => false },
+    otherBrokersSeenMs: LONG_MS,
+    writes: { writtenAfter: 0, isUnused: false, lacksEntry: () => false },
     ...overrides,
   };
 }
 
-export function reviewed(...args: Parameters<typeof createReviewInput>): Review {
+export function runReview(...args: Parameters<typeof createReviewInput>): Review {
   return review(createReviewInput(...args));
 }
 
-export function activeWith(addresses: Addresses): MemberRecord {
+export function activeRecordWith(addresses: Addresses): MemberRecord {
   return { ...ACTIVE_RECORD, addresses };
 }
 
-export function noticeOfM2(overrides: Partial<Notice>): Notice {
+export function noticeOfM2(overrides: Partial<PeerLeaderNotice>): PeerLeaderNotice {
   return { sender: 2n, name: "m2", term: 1, leader: undefined, ...overrides };
 }
 

@@ -1,5 +1,5 @@
 import { describeRefusal, describeWait, startWarningText } from "../src/advice";
-import type { QueryResponses, StartInput, Flags, DiskState, PeerServerInfo, Notice, OwnData } from "../src/facts";
+import type { QueryResponses, StartInput, Flags, DiskState, PeerServerInfo, PeerLeaderNotice, OwnData } from "../src/facts";
 import { ACTIVE_RECORD, NO_RECORD, type Identity, type MemberRecord, type Retired } from "../src/record";
 import { decide } from "../src/start";
 import type { Step } from "../src/step";
@@ -11,30 +11,30 @@ export const FLAGS: Flags = {
   name: "m1",
   peerUrls: ["http://m1"],
   cluster: "c",
-  givenCluster: undefined,
-  givenIds: undefined,
+  explicitCluster: undefined,
+  explicitIds: undefined,
   whenEmpty: "found",
   initialMembers: [{ id: 1n, name: "m1" }],
   without: [],
-  givenPeers: [],
+  seedPeerUrls: [],
   mustJoin: false,
   requestedRole: "return",
   autoHeal: false,
   forceNewCluster: false,
   hasOwnBroker: true,
   isSeparateNode: false,
-  callWaitMs: 0,
+  incomingWaitMs: 0,
   joinWaitMs: 0,
   deriveClusterId: () => 8n,
   brokerClusterName: (cluster) => cluster,
 };
 export const RAFT_NODE = {
-  givenIds: { memberId: 1n, clusterId: 8n },
+  explicitIds: { memberId: 1n, clusterId: 8n },
   isSeparateNode: true,
   hasOwnBroker: false,
   peerUrls: [],
 };
-export const NODE_WITHOUT_IDS = { ...RAFT_NODE, givenIds: undefined, givenCluster: "c" };
+export const NODE_WITHOUT_IDS = { ...RAFT_NODE, explicitIds: undefined, explicitCluster: "c" };
 
 export const IDENTITY: Identity = {
   name: "m1",
@@ -48,7 +48,7 @@ export const IDENTITY: Identity = {
 export const LINEAGE = { clusterId: 8n, mark: 5, ancestors: [] };
 export const AGREEMENT = { clusterId: 8n, directories: new Map([[1n, "d"]]) };
 /** The record of a member that has run. */
-export const RUN: MemberRecord = { ...ACTIVE_RECORD, directoryId: "d", identity: IDENTITY, lineage: LINEAGE };
+export const USED_RECORD: MemberRecord = { ...ACTIVE_RECORD, directoryId: "d", identity: IDENTITY, lineage: LINEAGE };
 export const JOINING = { state: "joining", memberId: 7n } as const;
 export const ADMITTED = { state: "admitted", memberId: 7n } as const;
 export const CORRUPTION = {
@@ -60,11 +60,11 @@ export const CORRUPTION = {
 } as const;
 
 /** A directory before its first start. */
-export const UNUSED = { contents: "empty", record: NO_RECORD } as const;
+export const UNUSED_DIRECTORY = { contents: "empty", record: NO_RECORD } as const;
 /** A directory that has nothing but its id. */
-export const EMPTY = { contents: "empty", record: { ...NO_RECORD, directoryId: "d" } } as const;
+export const EMPTY_DIRECTORY = { contents: "empty", record: { ...NO_RECORD, directoryId: "d" } } as const;
 
-export const LEADER: Notice = { sender: 2n, name: "m2", term: 3, leader: 2n, lineage: LINEAGE };
+export const LEADER: PeerLeaderNotice = { sender: 2n, name: "m2", term: 3, leader: 2n, lineage: LINEAGE };
 export const FOLLOWER = { ...LEADER, sender: 3n, leader: undefined };
 /** The responses of a cluster whose leader would admit the member. */
 export const GRANTED = { notices: [LEADER], dryRun: { kind: "granted", clusterId: 8n } };
@@ -83,7 +83,7 @@ const NO_PEER_RESPONDS: Partial<QueryResponses> = {
   members: "unconfirmed",
   reports: [],
   voters: [],
-  room: { hindrance: undefined },
+  diskSpace: { problem: undefined },
   ownData: dataUpTo(10),
 };
 
@@ -93,23 +93,23 @@ export function dataUpTo(index: number): OwnData {
 }
 
 /** Returns the directory of a member that has run, with these changes in its record. */
-export function usedWith(overrides: Partial<MemberRecord>): Pick<DiskState, "record"> {
-  return { record: { ...RUN, ...overrides } };
+export function usedDirectoryWith(overrides: Partial<MemberRecord>): Pick<DiskState, "record"> {
+  return { record: { ...USED_RECORD, ...overrides } };
 }
 
-export function usedBy(overrides: Partial<Identity>): Pick<DiskState, "record"> {
-  return usedWith({ identity: { ...IDENTITY, ...overrides } });
+export function directoryUsedBy(overrides: Partial<Identity>): Pick<DiskState, "record"> {
+  return usedDirectoryWith({ identity: { ...IDENTITY, ...overrides } });
 }
 
-export function retired(
+export function retiredDirectory(
   state: Retired["state"],
   overrides: Pick<Retired, "extraWrites"> & { readonly fromIndex?: number } = {},
 ): Pick<DiskState, "record"> {
-  return usedWith({ retirement: { state, clusterId: 8n, ...overrides } });
+  return usedDirectoryWith({ retirement: { state, clusterId: 8n, ...overrides } });
 }
 
-export function emptyWith(overrides: Partial<MemberRecord>): Pick<DiskState, "contents" | "record"> {
-  return { ...EMPTY, record: { ...EMPTY.record, ...overrides } };
+export function emptyDirectoryWith(overrides: Partial<MemberRecord>): Pick<DiskState, "contents" | "record"> {
+  return { ...EMPTY_DIRECTORY, record: { ...EMPTY_DIRECTORY.record, ...overrides } };
 }
 
 export function serverInfo(name: string, overrides: Partial<PeerServerInfo> = {}): PeerServerInfo {
@@ -117,30 +117,30 @@ export function serverInfo(name: string, overrides: Partial<PeerServerInfo> = {}
 }
 
 /** Returns the greeting of a cluster that has replaced the cluster 8 with this mark. */
-export function successor(mark: number): PeerServerInfo {
+export function successorWithMark(mark: number): PeerServerInfo {
   const ancestors = [{ clusterId: 8n, mark, fork: FORK, replacedAt: REPLACED_AT }];
   return serverInfo("m2", { brokerCluster: "c~9", ancestors });
 }
 
-export function listed(id: bigint, name: string, hasRun: boolean): object {
+export function listedMember(id: bigint, name: string, hasRun: boolean): object {
   return { id, peerUrls: [`http://${name}`], role: "voter", clientUrls: hasRun ? ["http://client"] : [] };
 }
 
 /** Returns a list of m2 and these members. */
-export function list(...members: object[]): object {
-  return { clusterId: 8n, members: [listed(2n, "m2", true), ...members] };
+export function memberListWith(...members: object[]): object {
+  return { clusterId: 8n, members: [listedMember(2n, "m2", true), ...members] };
 }
 
 export function queryStep(about: string, overrides: object = {}): object {
-  return { kind: "ask", question: { about, ...overrides } };
+  return { kind: "ask", query: { about, ...overrides } };
 }
 
-export function joinsAs(memberId: bigint): object {
+export function joinStep(memberId: bigint): object {
   return { kind: "write", record: { identity: { memberId, origin: "joined" } } };
 }
 
 /** Matches the text that {@link withAdvice} adds. */
-export function says(text: RegExp): { readonly text: unknown } {
+export function matchesText(text: RegExp): { readonly text: unknown } {
   return { text: expect.stringMatching(text) };
 }
 
@@ -153,11 +153,11 @@ export function createStartInput(
 ): StartInput {
   return {
     flags: { ...FLAGS, ...flags },
-    directory: { path: "dir", contents: "member", record: RUN, ...directory },
+    directory: { path: "dir", contents: "member", record: USED_RECORD, ...directory },
     responses: { ...NO_PEER_RESPONDS, ...(responses as Partial<QueryResponses>) },
     network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [] },
     randomIds: { directoryId: "new", memberId: 77n, clusterId: { renamed: 20n, separated: 21n } },
-    met: [],
+    seenMembers: [],
     takeover: undefined,
     elapsedMs: 0,
     connectedMs: 0,
@@ -165,13 +165,13 @@ export function createStartInput(
   };
 }
 
-export function next(...args: Parameters<typeof createStartInput>): Step {
+export function decideNext(...args: Parameters<typeof createStartInput>): Step {
   return decide(createStartInput(...args));
 }
 
 /** Like {@link decideNext}, with what the operator is told. */
-export function advised(...args: Parameters<typeof createStartInput>): object {
-  return withAdvice(next(...args), args[0]);
+export function nextStepWithAdvice(...args: Parameters<typeof createStartInput>): object {
+  return withAdvice(decideNext(...args), args[0]);
 }
 
 /** Adds to a step the description of its reason, the `text` of its warning, or the `texts` of its warnings. */

@@ -1,4 +1,4 @@
-import { ancestorsUpTo, compareLogEnds } from "./compare-copies";
+import { capForks, compareLogEnds } from "./compare-copies";
 import {
   ANCESTORS_MAX,
   ANY_MARK,
@@ -25,7 +25,7 @@ export function ancestorsAfterRecovery(
   others: readonly Lineage[],
   replacedAt: number,
 ): Ancestor[] {
-  const inherited = ancestorsUpTo(source, fork);
+  const inherited = capForks(source, fork);
   const toAncestor = ({ clusterId, mark }: Lineage): Ancestor =>
     inherited.find((ancestor) => covers(ancestor, { clusterId, mark })) ?? { clusterId, mark, replacedAt };
   const direct = [

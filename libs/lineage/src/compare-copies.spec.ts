@@ -24,13 +24,13 @@ it.each<[string, Copy, Copy, Relation]>([
   ["a log that ends at the other's commit", copy(PARENT, 3, 5), copy(PARENT, 2, 9, 5), "ahead"],
   [
     "a log that lacks a committed entry",
-    { ...copy(PARENT, 3, 9), lacks: ({ term, index }) => term === 2 && index === 5 },
+    { ...copy(PARENT, 3, 9), lacksEntry: ({ term, index }) => term === 2 && index === 5 },
     { ...copy(PARENT, 2, 5), committed: { term: 2, index: 5 } },
     "diverged",
   ],
   [
     "a log that has a committed entry",
-    { ...copy(PARENT, 3, 9), lacks: () => false },
+    { ...copy(PARENT, 3, 9), lacksEntry: () => false },
     { ...copy(PARENT, 2, 5), committed: { term: 2, index: 5 } },
     "ahead",
   ],
@@ -42,13 +42,13 @@ it.each<[string, Copy, Copy, Relation]>([
   ],
   [
     "a log and a commit without a term",
-    { ...copy(PARENT, 3, 9), lacks: () => true },
+    { ...copy(PARENT, 3, 9), lacksEntry: () => true },
     copy(PARENT, 2, 5, 5),
     "ahead",
   ],
   [
     "a log and one without commits",
-    { ...copy(PARENT, 3, 9), lacks: () => true },
+    { ...copy(PARENT, 3, 9), lacksEntry: () => true },
     { ...copy(PARENT, 2, 5), committed: { term: 0, index: 0 } },
     "ahead",
   ],

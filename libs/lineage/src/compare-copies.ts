@@ -21,7 +21,7 @@ export interface Copy {
   /** Set if the copy's member has met a leader that lacks entries which the member knows to be committed. */
   readonly hasOwnWrites?: boolean | undefined;
   /** Whether the copy's log certainly lacks an entry. Only an open log provides this. Other copies are judged by their last entries. */
-  readonly lacks?: (entry: LogEnd) => boolean;
+  readonly lacksEntry?: (entry: LogEnd) => boolean;
 }
 
 /**
@@ -51,13 +51,13 @@ export function compareWithCluster(copy: Copy, lineage: Lineage): Relation {
 /** Like `findAncestor`, but the fork is capped at the end of this copy's log. */
 export function ancestorOfCopy({ lineage, last, committed }: Copy, other: Lineage): Ancestor | undefined {
   return findAncestor(
-    { ancestors: ancestorsUpTo(lineage, { ...last, revision: committed?.revision ?? 0 }) },
+    { ancestors: capForks(lineage, { ...last, revision: committed?.revision ?? 0 }) },
     other,
   );
 }
 
 /** Returns the ancestors with their forks capped at `end`. A member can follow a recovery before it has the source's whole log. Until then, the end of its own log is where it leaves the former cluster. */
-export function ancestorsUpTo({ ancestors }: Lineage, end: Fork): readonly Ancestor[] {
+export function capForks({ ancestors }: Lineage, end: Fork): readonly Ancestor[] {
   // Terms keep rising through in-place recoveries, but restart with a restore. So only the forks since the last restore are comparable.
   const isInLog = (index: number): boolean => ancestors.slice(0, index + 1).every(continuesLog);
   return ancestors.map((ancestor, index) => {
@@ -88,7 +88,7 @@ function compareLogs(copy: Copy, other: Copy): Relation {
 }
 
 /** Whether the first copy lacks something that the second one knows to be committed. */
-function lacksCommitted({ last, lacks: lacksEntry, changes }: Copy, { committed }: Copy): boolean {
+function lacksCommitted({ last, lacksEntry, changes }: Copy, { committed }: Copy): boolean {
   const { term, index = 0, revision = 0 } = committed ?? {};
   // Revisions are compared too, because entries that change no key can make a log long enough although it lacks the write.
   if (changes !== undefined && revision >= endRevisionOf(changes)) return true;

@@ -11,4 +11,4 @@ export {
 } from "./compare-copies";
 export * from "./lineage";
 export * from "./rank-clusters";
-export { FIRST_CHANGE, findDivergence, type RecentChanges } from "./recent-changes";
+export { FIRST_CHANGE_REVISION, findDivergence, type RecentChanges } from "./recent-changes";

@@ -1,4 +1,4 @@
-import { awaitedRecovery, deriveLineageMark, lossIndexOf, type Ancestor, type Lineage } from "./lineage";
+import { missingRecoveryEntry, deriveLineageMark, lossIndexOf, type Ancestor, type Lineage } from "./lineage";
 
 const FORK = { term: 2, index: 10, revision: 6 };
 const REPLACED: Ancestor = { clusterId: 8n, mark: 5, fork: FORK, replacedAt: 5000 };
@@ -18,6 +18,6 @@ it("a recovery ends the leases up to the fork, unless it has noted no revision",
 });
 
 it("a member that follows a recovery takes no part until it has an entry of the new cluster", () => {
-  expect(awaitedRecovery(AFTER_FAILOVER, { term: 2, index: 10 })).toEqual({ term: 3, index: 0 });
-  expect(awaitedRecovery(AFTER_FAILOVER, { term: 3, index: 11 })).toBeUndefined();
+  expect(missingRecoveryEntry(AFTER_FAILOVER, { term: 2, index: 10 })).toEqual({ term: 3, index: 0 });
+  expect(missingRecoveryEntry(AFTER_FAILOVER, { term: 3, index: 11 })).toBeUndefined();
 });

@@ -113,7 +113,7 @@ export function continuesLog({ isInPlace, isFailover }: Ancestor): boolean {
  *
  * @returns The position that its log must reach. `undefined`: a log that ends at `last` has that entry, or needs none.
  */
-export function awaitedRecovery(
+export function missingRecoveryEntry(
   { ancestors: [source] }: Pick<Lineage, "ancestors">,
   last: LogEnd,
 ): LogEnd | undefined {

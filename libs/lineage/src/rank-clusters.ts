@@ -40,7 +40,7 @@ export function hasOutlived({ outlived = [] }: Pick<Lineage, "outlived">, succes
 }
 
 /** Sorts topologically by a relation such as {@link supersedes}, which is no comparator for `sort`. Where the relation gives no order or has a cycle, the order of `items` stays. */
-export function rankedBy<T>(items: readonly T[], precedes: (item: T, other: T) => boolean): T[] {
+export function sortTopologically<T>(items: readonly T[], precedes: (item: T, other: T) => boolean): T[] {
   const remaining = [...items];
   return items.map(() => {
     const nextIndex = remaining.findIndex((item) => !remaining.some((other) => precedes(other, item)));

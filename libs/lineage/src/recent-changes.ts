@@ -6,7 +6,7 @@ export interface RecentChanges {
 }
 
 /** The first revision that two copies don't share. */
-export interface Parting {
+export interface Divergence {
   readonly revision: number;
   /** Whether this is certainly the first such revision. False if they differ in the oldest revision that both have a hash for, so they may diverge earlier. */
   readonly isFirst: boolean;
@@ -15,7 +15,7 @@ export interface Parting {
 }
 
 /** The revision of the first change. A new store is at revision 1, without any change. */
-export const FIRST_CHANGE = 2;
+export const FIRST_CHANGE_REVISION = 2;
 
 /**
  * Finds the first revision that two copies don't share. Returns `undefined` if their hashes cover no common revision.
@@ -25,14 +25,14 @@ export const FIRST_CHANGE = 2;
 export function findDivergence(
   a: RecentChanges | undefined,
   b: RecentChanges | undefined,
-): Parting | undefined {
+): Divergence | undefined {
   if (a === undefined || b === undefined) return undefined;
   const from = Math.max(a.fromRevision, b.fromRevision);
   const end = Math.min(endRevisionOf(a), endRevisionOf(b));
-  if (from >= end && end > FIRST_CHANGE) return undefined;
+  if (from >= end && end > FIRST_CHANGE_REVISION) return undefined;
   for (let revision = from; revision < end; revision += 1)
     if (hashAt(a, revision) !== hashAt(b, revision))
-      return { revision, isFirst: revision > from || revision === FIRST_CHANGE, isConflict: true };
+      return { revision, isFirst: revision > from || revision === FIRST_CHANGE_REVISION, isConflict: true };
   return { revision: end, isFirst: true, isConflict: false };
 }
 

@@ -2,16 +2,16 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Identity } from "@quorate/lifecycle";
-import { hasBegun } from "./record/record-file";
+import { hasActiveLog } from "./record/record-file";
 import { readMember } from "./record/member-file";
-import { givenDirectory, type DirectoryOptions } from "./member-directory";
+import { configuredDataDir, type DirectoryOptions } from "./member-directory";
 
 /** Returns whether the directory has the data of a Quorate or etcd member that has run before. The flags for a first start are then ignored. */
 export function hasData(options: DirectoryOptions): boolean {
-  const dataDir = givenDirectory(options);
+  const dataDir = configuredDataDir(options);
   if (existsSync(join(dataDir, "member", "snap"))) return true;
   try {
-    return hasBegun(join(dataDir, "member")) || readStoredIdentity(options)?.hasRun === true;
+    return hasActiveLog(join(dataDir, "member")) || readStoredIdentity(options)?.hasRun === true;
   } catch {
     return true; // the start reports the corruption
   }
@@ -28,7 +28,7 @@ export function storedCluster(options: DirectoryOptions): string | undefined {
 }
 
 function readStoredIdentity(options: DirectoryOptions): Identity | undefined {
-  const dataDir = givenDirectory(options);
+  const dataDir = configuredDataDir(options);
   // A member that has taken over etcd's data keeps its own in a subdirectory beside it.
   const identities = [dataDir, join(dataDir, "quorate")].map(readMember);
   return identities.find((stored) => stored?.hasRun === true);

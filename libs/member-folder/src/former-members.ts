@@ -1,12 +1,12 @@
 import { join } from "node:path";
-import { INSIDE_ETCD } from "./member-directory";
+import { TAKEOVER_SUBDIRECTORY } from "./member-directory";
 import { namesWithPrefix, nextNumberedName } from "./node/aside";
 
 /** When a recovered or restored cluster replaces a member's intact data, those are moved to `former-N` in its directory. */
 export const FORMER_PREFIX = "former-";
 
 /** Returns `former-N` with a higher number than all others. */
-export function freeFormerName(directory: string): string {
+export function nextFormerName(directory: string): string {
   return nextNumberedName(directory, FORMER_PREFIX);
 }
 
@@ -14,7 +14,7 @@ export function freeFormerName(directory: string): string {
 export function formerNodeDirectories(directory: string): string[] {
   return namesWithPrefix(directory, FORMER_PREFIX).flatMap((name) => [
     join(directory, name, "member"),
-    join(directory, name, INSIDE_ETCD, "member"),
+    join(directory, name, TAKEOVER_SUBDIRECTORY, "member"),
   ]);
 }
 
@@ -22,6 +22,6 @@ export function formerNodeDirectories(directory: string): string[] {
 export function replacedNodeDirectories(directory: string): string[] {
   return [
     ...namesWithPrefix(directory, "member.old-").map((name) => join(directory, name)),
-    ...namesWithPrefix(directory, `${INSIDE_ETCD}.old-`).map((name) => join(directory, name, "member")),
+    ...namesWithPrefix(directory, `${TAKEOVER_SUBDIRECTORY}.old-`).map((name) => join(directory, name, "member")),
   ];
 }

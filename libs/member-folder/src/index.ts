@@ -1,8 +1,8 @@
 export { hasData, storedCluster } from "./data-directory";
 export { StoredMemberError } from "./errors";
-export { randomClusterId, isSeparated } from "./ids/cluster-id";
+export { randomClusterId, reusesClusterName } from "./ids/cluster-id";
 export {
-  foundedClusterId,
+  bootstrapClusterId,
   type InitialMember,
   initialMemberId,
   type InitialMemberIdentity,
@@ -12,9 +12,9 @@ export {
 export {
   etcdDefaultDirectory,
   etcdDirectory,
-  givenDirectory,
+  configuredDataDir,
   hasTakenOver,
-  INSIDE_ETCD,
+  TAKEOVER_SUBDIRECTORY,
   isEtcdDirectory,
   memberDirectory,
   resolveMemberDirectory,
@@ -23,7 +23,7 @@ export {
 export {
   FORMER_PREFIX,
   formerNodeDirectories,
-  freeFormerName,
+  nextFormerName,
   replacedNodeDirectories,
 } from "./former-members";
 export { readMemberRecord, writeMemberRecord } from "./member-record";
@@ -38,12 +38,12 @@ export {
   type FenceMarker,
   readFence,
   parseFenceMarker,
-  putFence,
+  writeFence,
 } from "./node/fence-mark";
 export { BOOT_FILE, recoverMember, RecoveryRefusedError } from "./node/recover-member";
-export { hindranceOnDisk, SCRATCH, listQuarantined, quarantineData, SOURCES_FILE } from "./node/quarantine";
+export { reasonNotToQuarantine, SCRATCH_DIRECTORY, listQuarantined, quarantineData, SOURCES_FILE } from "./node/quarantine";
 export {
-  checkTarget,
+  checkRestoreTarget,
   unfinishedRestores,
   fillDirectory,
   isHalfRestored,
@@ -57,13 +57,13 @@ export { MEMBER_FILE, readMember, writeMember } from "./record/member-file";
 export {
   changeRecord,
   ensureDirectoryId,
-  hasBegun,
+  hasActiveLog,
   migrateRecord,
   readRecord,
   writeRecord,
 } from "./record/record-file";
 export { AGREEMENT, LINEAGE, RECORD_FILE, RECORD_FORMAT } from "./record-schema";
 export { readRecoveryFile, RECOVERY_FORMAT } from "./record/recovery-file";
-export { isPlacingData, installStagedData, STAGED_DATA } from "./node/first-data";
+export { isInstallingStagedData, installStagedData, STAGED_DATA_DIRECTORY } from "./node/first-data";
 export * from "./record/order-file";
 export * from "./data-place";

@@ -9,7 +9,7 @@ export interface DirectoryOptions {
 }
 
 /** Quorate's directory inside a directory of etcd, which has its own files in `member/`. */
-export const INSIDE_ETCD = "quorate";
+export const TAKEOVER_SUBDIRECTORY = "quorate";
 export const TAKEOVER_FILE = "takeover.json";
 
 /**
@@ -17,21 +17,21 @@ export const TAKEOVER_FILE = "takeover.json";
  * directory `quorate` in it, so that no file of etcd is touched.
  */
 export function memberDirectory(options: DirectoryOptions): string {
-  return resolveMemberDirectory(givenDirectory(options));
+  return resolveMemberDirectory(configuredDataDir(options));
 }
 
 export function resolveMemberDirectory(directory: string): string {
-  return hasTakenOver(directory) || isUntouchedEtcd(directory) ? join(directory, INSIDE_ETCD) : directory;
+  return hasTakenOver(directory) || isUntouchedEtcd(directory) ? join(directory, TAKEOVER_SUBDIRECTORY) : directory;
 }
 
 /** Returns the etcd data directory that contains this member's directory, or `undefined` if etcd has never run there. */
 export function etcdDirectory(options: DirectoryOptions): string | undefined {
-  const dataDir = givenDirectory(options);
+  const dataDir = configuredDataDir(options);
   return isEtcdDirectory(dataDir) && memberDirectory(options) !== dataDir ? dataDir : undefined;
 }
 
 /** Returns the absolute path of `--data-dir`. The default is `NAME.quorate`, or `NAME.etcd` if only that exists. */
-export function givenDirectory({ dataDir, name }: DirectoryOptions): string {
+export function configuredDataDir({ dataDir, name }: DirectoryOptions): string {
   return resolve(dataDir ?? etcdDefaultDirectory(name) ?? `${name}.quorate`);
 }
 
@@ -42,7 +42,7 @@ export function etcdDefaultDirectory(name: string): string | undefined {
 
 /** Whether Quorate has taken over this etcd data directory. It stays true if etcd's files were moved away since. */
 export function hasTakenOver(directory: string): boolean {
-  return [MEMBER_FILE, TAKEOVER_FILE].some((name) => existsSync(join(directory, INSIDE_ETCD, name)));
+  return [MEMBER_FILE, TAKEOVER_FILE].some((name) => existsSync(join(directory, TAKEOVER_SUBDIRECTORY, name)));
 }
 
 /** Whether this is an etcd data directory that Quorate hasn't used. An etcd that was started by mistake in a Quorate member's directory leaves its files there too. */

@@ -6,7 +6,7 @@ import { listDataDirectory } from "@quorate/options";
 import { ID } from "@quorate/storage";
 import { ANCHOR_FILE, readAnchor, LOG_DIRECTORY } from "./node/anchor-of";
 import { explainFence, readFence } from "./node/fence-mark";
-import { isPlacingData } from "./node/first-data";
+import { isInstallingStagedData } from "./node/first-data";
 import { hasInPlaceIntent } from "./record/order-file";
 import { readRecord } from "./record/record-file";
 import { isHalfRestored } from "./node/target-directory";
@@ -28,7 +28,7 @@ export function readNodeDirectory(path: string): DiskState {
 
 function findUnfinishedOperation(path: string, { recovery }: MemberRecord): DiskState["unfinished"] {
   if (isQuarantining(path)) return "quarantine";
-  if (isPlacingData(path)) return "initial-backup";
+  if (isInstallingStagedData(path)) return "initial-backup";
   return recovery.state === "applying" || hasInPlaceIntent(path) ? "recovery-in-place" : undefined;
 }
 

@@ -7,7 +7,7 @@ const M_MMAP_THRESHOLD = -3;
 const M_ARENA_MAX = -8;
 
 /** The native allocator, `malloc`, which serves buffers and RocksDB. */
-export interface Allocator {
+export interface NativeAllocator {
   /** Returns the allocator's free pages to the system. Blocks for some milliseconds. */
   trim(): void;
   /** Like `trim`, but runs on libuv's thread pool. */
@@ -16,9 +16,9 @@ export interface Allocator {
 
 /** Tunes glibc's allocator to return freed memory. By default it keeps up to 64 MiB for each thread, and every gap between the blocks in use. The `mallopt` calls do what the `MALLOC_*` variables would, however the process was started. With another allocator nothing happens. */
 export function tuneAllocator({
-  returnedBlockBytes: mmapThresholdBytes,
+  mmapThresholdBytes,
   arenas,
-}: Pick<MemoryBudget, "returnedBlockBytes" | "arenas">): Allocator {
+}: Pick<MemoryBudget, "mmapThresholdBytes" | "arenas">): NativeAllocator {
   try {
     // eslint-disable-next-line @typescript-eslint/no-require-imports -- the threads must not start before, and `import()` is asynchronous
     const libc = (require("koffi") as typeof koffi).load(null);

@@ -1,11 +1,11 @@
-import { mebibytes } from "@quorate/options";
+import { formatMebibytes } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 
 /** The names of a client and of its connection, to which memory is charged. */
 type Owner = readonly [string, string];
 
 /** The last `fraction` of the memory is reserved for connections that use at most `ownFractionMax` of it, so that a flood can't lock them out. */
-const RESERVE = { part: 1 / 8, ownPartMax: 1 / 64 };
+const RESERVE = { fraction: 1 / 8, ownFractionMax: 1 / 64 };
 
 export interface ClientMemoryOptions {
   /** The soft limit, which follows from `--memory-limit`. More is allowed with a warning, because the process survives it. */
@@ -36,9 +36,9 @@ export class ClientMemory {
     const { bytesMax } = this.options;
     const ownBytes = (this.#bytesByOwner.get(this.#keyOf(owner)) ?? 0) + bytes;
     const reservedBytes =
-      ownBytes > RESERVE.ownPartMax * bytesMax ? RESERVE.part * bytesMax + this.#pendingBytes : 0;
+      ownBytes > RESERVE.ownFractionMax * bytesMax ? RESERVE.fraction * bytesMax + this.#pendingBytes : 0;
     if (this.#bytes + bytes <= bytesMax - reservedBytes) return undefined;
-    return `quorate: too many watchers and streams: they may take ${mebibytes(bytesMax)} of this server's memory. Close some, or give the server more memory`;
+    return `quorate: too many watchers and streams: they may take ${formatMebibytes(bytesMax)} of this server's memory. Close some, or give the server more memory`;
   }
 
   /**
@@ -46,7 +46,7 @@ export class ClientMemory {
    *
    * @param bytes Negative if the memory was freed.
    */
-  count(owner: Owner, bytes: number): void {
+  charge(owner: Owner, bytes: number): void {
     const name = this.#keyOf(owner);
     const ownBytes = (this.#bytesByOwner.get(name) ?? 0) + bytes;
     if (ownBytes === 0) this.#bytesByOwner.delete(name);
@@ -60,7 +60,7 @@ export class ClientMemory {
    *
    * @param bytes Negative when the watchers were created, or will not be.
    */
-  expect(bytes: number): void {
+  reservePending(bytes: number): void {
     this.#pendingBytes += bytes;
   }
 
@@ -73,10 +73,10 @@ export class ClientMemory {
   #warnIfNearlyFull(): void {
     const { advisedBytes } = this.options;
     if (this.#bytes < advisedBytes / 2) this.#hasWarned = false;
-    if (this.#hasWarned || this.#bytes <= advisedBytes * (1 - 2 * RESERVE.part)) return;
+    if (this.#hasWarned || this.#bytes <= advisedBytes * (1 - 2 * RESERVE.fraction)) return;
     this.#hasWarned = true;
     this.logger?.warn(
-      `watchers and streams take ${mebibytes(this.#bytes)} of the ${mebibytes(advisedBytes)} that the memory limit has for them`,
+      `watchers and streams take ${formatMebibytes(this.#bytes)} of the ${formatMebibytes(advisedBytes)} that the memory limit has for them`,
       { remedy: "raise the limit, or spread the clients over more servers" },
     );
   }

@@ -1,4 +1,4 @@
-import { everyBeat, type Clock } from "@quorate/base";
+import { setAlignedInterval, type Clock } from "@quorate/base";
 import type { QuietMs } from "./quiet-time";
 
 /** The interval between two `malloc_trim` calls. A busy process would need the pages again at once, with several times as many page faults. */
@@ -8,7 +8,7 @@ const QUIET_AFTER_MS = 15_000;
 /** Periodically returns free pages to the system, until the process exits. V8's compilers and RocksDB's compactions leave tens of MiB free, even under a light load. */
 export function returnFreePages(clock: Clock, quietMs: QuietMs, trim: () => void): void {
   let waitedMs = 0;
-  everyBeat(clock, TRIM_INTERVAL_MS.quiet, () => {
+  setAlignedInterval(clock, TRIM_INTERVAL_MS.quiet, () => {
     waitedMs += TRIM_INTERVAL_MS.quiet;
     if (quietMs() < QUIET_AFTER_MS && waitedMs < TRIM_INTERVAL_MS.busy) return;
     waitedMs = 0;

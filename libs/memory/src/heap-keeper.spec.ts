@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { HeapKeeper, type Collection } from "./heap-keeper";
+import { GcScheduler, type GcKind } from "./heap-keeper";
 
 const MIB = 1024 * 1024;
 
@@ -11,9 +11,9 @@ function build(roomMib: number, shrinkAfterMs?: number) {
     heap.young = heap.old = 0;
     hasCollectedAll = true;
   };
-  const collected: Collection[] = [];
+  const collected: GcKind[] = [];
   const looks: number[] = [];
-  new HeapKeeper(
+  new GcScheduler(
     { garbageBytes: 10 * MIB, shrinkAfterMs },
     {
       clock: time,
@@ -28,8 +28,8 @@ function build(roomMib: number, shrinkAfterMs?: number) {
         hasCollectedAll = false;
         return has;
       },
-      roomBytes: () => roomMib * MIB,
-      looked: () => looks.push(time.now()),
+      headroomBytes: () => roomMib * MIB,
+      onChecked: () => looks.push(time.now()),
     },
   ).start();
   const grow = (part: keyof typeof heap, mib: number): void => {

@@ -1,6 +1,6 @@
-import { onBeat, type Clock } from "@quorate/base";
+import { setAlignedTimer, type Clock } from "@quorate/base";
 
-export interface HeapKeeperOptions {
+export interface GcSchedulerOptions {
   /** How much garbage a thread may hold when memory is scarce. See `MemoryBudget`. */
   readonly garbageBytes: number;
   /** How long a thread must be idle before its heap is shrunk. See `MemoryBudget`. Default: {@link IDLE_MS}. */
@@ -8,7 +8,7 @@ export interface HeapKeeperOptions {
 }
 
 /** The memory that a thread uses, garbage included. */
-export interface HeapUse {
+export interface HeapUsage {
   readonly objectBytes: number;
   readonly bufferBytes: number;
 }
@@ -19,18 +19,18 @@ export interface HeapUse {
  * - "all": a full collection. V8 then drops much of its optimized code, which takes about a second of CPU time to compile again.
  * - "shrink": like "all", and the free pages go back to the system.
  */
-export type Collection = "young" | "all" | "shrink";
+export type GcKind = "young" | "all" | "shrink";
 
-export interface HeapKeeperDependencies {
+export interface GcSchedulerDependencies {
   readonly clock: Clock;
-  readonly measure: () => HeapUse;
-  readonly collect: (collection: Collection) => void;
+  readonly measure: () => HeapUsage;
+  readonly collect: (collection: GcKind) => void;
   /** Whether there was a full collection since the last call, including V8's own. */
   readonly hasCollectedAll: () => boolean;
   /** Returns how much more the process may allocate before it is under memory pressure. */
-  readonly roomBytes: () => number;
+  readonly headroomBytes: () => number;
   /** Called after each check of the heap. */
-  readonly looked?: () => void;
+  readonly onChecked?: () => void;
 }
 
 /** The interval between two checks of the heap. It is short while the heap grows fast, and longest in a process with much headroom. */
@@ -53,7 +53,7 @@ const SHRINKABLE_BYTES_MAX = 64 * 1024 * 1024;
 const ROUTINE_MS = 300_000;
 
 /** Forces garbage collections in one thread before its garbage exceeds the budget, and shrinks the heap once the thread is idle. V8 alone lets each thread keep hundreds of MiB of garbage, mostly buffers. A hard heap limit would not count buffers, and would crash the process. */
-export class HeapKeeper {
+export class GcScheduler {
   #checkIntervalMs = CHECK_INTERVAL_MS.usual;
   #bytes: number;
   /** The lowest usage since the last young and the last full collection. Anything above it may be garbage. */
@@ -68,8 +68,8 @@ export class HeapKeeper {
   #workBytes = 0;
 
   constructor(
-    private readonly options: HeapKeeperOptions,
-    private readonly dependencies: HeapKeeperDependencies,
+    private readonly options: GcSchedulerOptions,
+    private readonly dependencies: GcSchedulerDependencies,
   ) {
     const bytes = totalBytes(dependencies.measure());
     this.#bytes = bytes;
@@ -82,23 +82,23 @@ export class HeapKeeper {
   }
 
   /** How much more the process may allocate before it is under memory pressure. Negative under pressure. */
-  get roomBytes(): number {
-    return this.dependencies.roomBytes();
+  get headroomBytes(): number {
+    return this.dependencies.headroomBytes();
   }
 
   /** Checks the heap periodically, until the thread exits. */
   start(): void {
     const { clock } = this.dependencies;
     const next = (): void => {
-      this.look();
+      this.check();
       this.start();
     };
-    if (this.#checkIntervalMs === CHECK_INTERVAL_MS.max) onBeat(clock, CHECK_INTERVAL_MS.max, next);
+    if (this.#checkIntervalMs === CHECK_INTERVAL_MS.max) setAlignedTimer(clock, CHECK_INTERVAL_MS.max, next);
     else clock.setTimer(this.#checkIntervalMs, next);
   }
 
   /** Measures the heap, and collects garbage if needed. Long synchronous work must call this itself, because it blocks the timer. */
-  look(): void {
+  check(): void {
     const usage = this.dependencies.measure();
     const change = totalBytes(usage) - this.#bytes;
     this.#bytes = totalBytes(usage);
@@ -110,7 +110,7 @@ export class HeapKeeper {
     if (shouldShrink) this.#collect("shrink");
     else if (isRoutineGcDue && !this.dependencies.hasCollectedAll()) this.#collect("all");
     else this.#collectGarbage();
-    this.dependencies.looked?.();
+    this.dependencies.onChecked?.();
   }
 
   #adjustCheckInterval(change: number): void {
@@ -123,7 +123,7 @@ export class HeapKeeper {
 
   /** Returns how much garbage is tolerated now. Collections cost time, and objects that survive two young ones need a full one. So garbage may use a part of the headroom. */
   #toleratedGarbageBytes(): number {
-    return Math.max(this.options.garbageBytes, this.dependencies.roomBytes() / 3);
+    return Math.max(this.options.garbageBytes, this.dependencies.headroomBytes() / 3);
   }
 
   #hasOldGarbage(): boolean {
@@ -133,7 +133,7 @@ export class HeapKeeper {
   }
 
   #collectGarbage(): void {
-    const { clock, roomBytes: headroomBytes } = this.dependencies;
+    const { clock, headroomBytes } = this.dependencies;
     const toleratedBytes = this.#toleratedGarbageBytes();
     this.#youngFloor = Math.min(this.#youngFloor, this.#bytes); // V8 collects too
     if (this.#bytes - this.#youngFloor > toleratedBytes) this.#collect("young");
@@ -142,7 +142,7 @@ export class HeapKeeper {
     if (this.#youngFloor - this.#fullFloor > toleratedBytes && mayRunFullGc) this.#collect("all");
   }
 
-  #collect(collection: Collection): void {
+  #collect(collection: GcKind): void {
     const { clock, collect, measure } = this.dependencies;
     const startedAt = clock.now();
     collect(collection);
@@ -175,6 +175,6 @@ export class HeapKeeper {
   }
 }
 
-function totalBytes({ objectBytes, bufferBytes }: HeapUse): number {
+function totalBytes({ objectBytes, bufferBytes }: HeapUsage): number {
   return objectBytes + bufferBytes;
 }

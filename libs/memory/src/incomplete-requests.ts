@@ -2,7 +2,7 @@ import type { Clock, Instant, Timer } from "@quorate/base";
 import type { MemoryPressure } from "./memory-pressure";
 
 /** How long a client may take to send the headers of a request. */
-export const HEADERS_MS = 10_000;
+export const HEADERS_TIMEOUT_MS = 10_000;
 
 export interface IncompleteRequestsOptions {
   /** The limit on the total size of all incomplete requests. */
@@ -32,11 +32,11 @@ const GROWING_MS = 1000;
 interface Progress {
   readonly bytes: number;
   /** When the request last grew by {@link PROGRESS_BYTES}. */
-  readonly since: Instant;
-  readonly bytesThen: number;
+  readonly progressedAt: Instant;
+  readonly bytesAtProgress: number;
 }
 
-export const INCOMPLETE_REQUESTS: IncompleteRequestsOptions = {
+export const INCOMPLETE_REQUEST_DEFAULTS: IncompleteRequestsOptions = {
   bytesMax: 256 * 1024 * 1024,
   timeoutMs: 30_000,
 };
@@ -66,7 +66,7 @@ export class IncompleteRequests {
   }
 
   /** Raises the limit if a few requests of this size wouldn't fit. */
-  allow(requestBytes: number): void {
+  ensureCapacityFor(requestBytes: number): void {
     this.#bytesMax = Math.max(this.#bytesMax, 4 * requestBytes);
   }
 
@@ -81,13 +81,13 @@ export class IncompleteRequests {
     const addedBytes = bytes - (previous?.bytes ?? 0);
     this.#bytes += addedBytes;
     host.bytes += addedBytes;
-    const lacksProgress = previous !== undefined && bytes - previous.bytesThen < PROGRESS_BYTES;
-    const progress = lacksProgress ? { ...previous, bytes } : { bytes, since: this.clock.now(), bytesThen: bytes };
+    const lacksProgress = previous !== undefined && bytes - previous.bytesAtProgress < PROGRESS_BYTES;
+    const progress = lacksProgress ? { ...previous, bytes } : { bytes, progressedAt: this.clock.now(), bytesAtProgress: bytes };
     for (const requests of [this.#requests, host.requests]) {
       if (!lacksProgress) requests.delete(request);
       requests.set(request, progress);
     }
-    this.options.memory?.took(addedBytes);
+    this.options.memory?.recordAllocation(addedBytes);
     while (this.#bytes > this.#bytesMax) this.#giveUp(this.#pickVictim(), "too-many");
     this.#timer ??= this.#startTimer();
   }
@@ -112,7 +112,7 @@ export class IncompleteRequests {
     const host = [...this.#hosts.values()].reduce((largest, other) => (other.bytes > largest.bytes ? other : largest));
     const aheadBytes = Math.max(PROGRESS_BYTES, (AHEAD_FACTOR * host.bytes) / host.requests.size);
     const now = this.clock.now();
-    for (const [request, { bytes, since }] of host.requests)
+    for (const [request, { bytes, progressedAt: since }] of host.requests)
       if (bytes <= aheadBytes || now - since > GROWING_MS) return request;
     throw new RangeError("Not all requests can be above their average");
   }
@@ -126,9 +126,9 @@ export class IncompleteRequests {
   #startTimer(): Timer | undefined {
     const [oldest] = this.#requests.values();
     if (oldest === undefined) return undefined;
-    return this.clock.setTimer(Math.max(0, oldest.since + this.options.timeoutMs - this.clock.now()), () => {
+    return this.clock.setTimer(Math.max(0, oldest.progressedAt + this.options.timeoutMs - this.clock.now()), () => {
       const [next] = this.#requests;
-      if (next !== undefined && this.clock.now() - next[1].since >= this.options.timeoutMs)
+      if (next !== undefined && this.clock.now() - next[1].progressedAt >= this.options.timeoutMs)
         this.#giveUp(next[0], "too-late");
       this.#timer = this.#startTimer();
     });

@@ -4,7 +4,7 @@ import type { FlowKey } from "@quorate/protocol";
 import { NO_PRESSURE, type MemoryPressure } from "./memory-pressure";
 
 /** How much of a large request a client may send before it is admitted. This is the initial flow-control window of HTTP/2. */
-export const FIRST_BYTES = 65_535;
+export const INITIAL_WINDOW_BYTES = 65_535;
 
 /** A request whose size is known, and whose client waits for the permission to send the rest. */
 export interface LargeRequest {
@@ -28,7 +28,7 @@ const ARRIVAL_TIMEOUT_MS = 2000;
 /** A request that has waited for this long is refused. */
 const WAIT_MS_MAX = 20_000;
 /** The delay after which the client of a refused request should retry. */
-export const RETRY_MS = 1000;
+export const RETRY_AFTER_MS = 1000;
 
 /** Admission control for large requests: clients may send them only as fast as earlier ones complete. If all sent at once, a small memory would fill with half-received requests, and the gateway would spend its time reading what it has to refuse. */
 export class LargeRequests {
@@ -48,13 +48,13 @@ export class LargeRequests {
     private readonly memory: MemoryPressure = NO_PRESSURE,
   ) {}
 
-  enter(request: LargeRequest, bytes: number, flow: FlowKey): void {
+  enqueue(request: LargeRequest, bytes: number, flow: FlowKey): void {
     this.#waiting.set(request, { ticket: this.#queue.push(flow, request, bytes), since: this.clock.now() });
     this.#admit();
   }
 
   /** Removes a request, because it has got its response or its client has disconnected. Idempotent. */
-  leave(request: LargeRequest): void {
+  release(request: LargeRequest): void {
     this.#dequeue(request);
     this.#bytes -= this.#admitted.get(request)?.bytes ?? 0;
     this.#admitted.delete(request);
@@ -62,7 +62,7 @@ export class LargeRequests {
   }
 
   #admit(): void {
-    const bytesMax = this.memory.isShort ? PRESSURE_BYTES_MAX : this.bytesMax;
+    const bytesMax = this.memory.isUnderPressure ? PRESSURE_BYTES_MAX : this.bytesMax;
     for (let ticket = this.#queue.next; ticket !== undefined; ticket = this.#queue.next) {
       const { item: request, cost: bytes } = ticket;
       if (this.#bytes > 0 && this.#bytes + bytes > bytesMax) break;
@@ -85,7 +85,7 @@ export class LargeRequests {
     this.#timer = undefined;
     const now = this.clock.now();
     for (const [request, { since }] of this.#admitted)
-      if (request.isIncomplete && now - since >= ARRIVAL_TIMEOUT_MS) this.leave(request);
+      if (request.isIncomplete && now - since >= ARRIVAL_TIMEOUT_MS) this.release(request);
     for (const [request, { since }] of this.#waiting) {
       if (now - since < WAIT_MS_MAX) break;
       this.#dequeue(request);

@@ -1,4 +1,4 @@
-import { fatalMemory, resolveMemoryLimit, type MemoryLimit } from "./memory-limit";
+import { hardMemoryLimit, resolveMemoryLimit, type MemoryLimit } from "./memory-limit";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -28,9 +28,9 @@ export interface CacheBudget {
 export interface MemoryBudget {
   readonly limit: MemoryLimit;
   /** The RSS at which memory pressure begins: the process collects garbage at once, and accepts little new work. */
-  readonly shortBytes: number;
+  readonly pressureBytes: number;
   /** The RSS at which memory is critical: the process also disconnects the clients with the most unread responses. */
-  readonly fullBytes: number;
+  readonly criticalBytes: number;
 
   readonly stateMemtableBytes: number;
   /** RocksDB's cache for data, indexes and filters of the state. */
@@ -82,7 +82,7 @@ export interface MemoryBudget {
   /** An idle thread shrinks its heap after this long. V8 then drops its optimized code too, which slows the next burst by a tenth. */
   readonly shrinkAfterMs: number;
   /** The mmap threshold of `malloc`: a freed block of this size returns to the system at once. Smaller ones are reused, which is faster. */
-  readonly returnedBlockBytes: number;
+  readonly mmapThresholdBytes: number;
   /** The number of `malloc` arenas. `undefined` means one for each thread, which is faster. */
   readonly arenas: number | undefined;
 
@@ -108,8 +108,8 @@ export function memoryBudget(configuredLimit: number | undefined, limit = resolv
   const pressureBytes = bytes - portion(2.4, 44 * MIB, 1024 * MIB);
   return {
     limit,
-    shortBytes: pressureBytes,
-    fullBytes: bytes - portion(4, 24 * MIB, 512 * MIB),
+    pressureBytes,
+    criticalBytes: bytes - portion(4, 24 * MIB, 512 * MIB),
 
     stateMemtableBytes: portion(7, 12 * MIB, 384 * MIB),
     blockCacheBytes: portion(12, 6 * MIB, 8192 * MIB),
@@ -145,7 +145,7 @@ export function memoryBudget(configuredLimit: number | undefined, limit = resolv
     shrinkAfterMs: bytes < AMPLE_BYTES ? 2000 : 30_000,
     garbageBytes: portion(20, 6 * MIB, 64 * MIB),
     arenas: divisibleBytes < 512 * MIB ? 2 : undefined,
-    returnedBlockBytes: portion(100, 2 * MIB, 32 * MIB),
+    mmapThresholdBytes: portion(100, 2 * MIB, 32 * MIB),
 
     brokerGrowthPercent: bytes < AMPLE_BYTES ? 100 : 400,
     brokerBytes: portion(1.5, 320 * MIB, Infinity),
@@ -154,6 +154,6 @@ export function memoryBudget(configuredLimit: number | undefined, limit = resolv
 }
 
 /** Returns the budget for all memory of the container or machine. If clients exceed it, the system may kill this process. */
-export function fatalBudget(): MemoryBudget {
-  return memoryBudget(fatalMemory());
+export function hardLimitBudget(): MemoryBudget {
+  return memoryBudget(hardMemoryLimit());
 }

@@ -6,7 +6,7 @@ export type ThreadName = (typeof THREADS)[number];
 const HEADROOM_INDEX = 2 * THREADS.length;
 
 /** Memory statistics that the threads of a process share through a `SharedArrayBuffer`. Only one thread writes each number. */
-export class MemoryCells {
+export class SharedMemoryStats {
   readonly #cells: Float64Array;
 
   constructor(readonly memory = new SharedArrayBuffer((HEADROOM_INDEX + 1) * Float64Array.BYTES_PER_ELEMENT)) {
@@ -14,11 +14,11 @@ export class MemoryCells {
   }
 
   /** How much more the process may allocate before it is under memory pressure. */
-  get roomBytes(): number {
+  get headroomBytes(): number {
     return this.#cells[HEADROOM_INDEX]!;
   }
 
-  set roomBytes(bytes: number) {
+  set headroomBytes(bytes: number) {
     this.#cells[HEADROOM_INDEX] = bytes;
   }
 
@@ -30,7 +30,7 @@ export class MemoryCells {
     return this.#cells[2 * THREADS.indexOf(thread) + 1]!;
   }
 
-  measured(thread: ThreadName, heapBytes: number, bufferBytes: number): void {
+  record(thread: ThreadName, heapBytes: number, bufferBytes: number): void {
     const index = 2 * THREADS.indexOf(thread);
     this.#cells[index] = heapBytes;
     this.#cells[index + 1] = bufferBytes;

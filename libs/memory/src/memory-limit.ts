@@ -45,7 +45,7 @@ export function resolveMemoryLimit(
 }
 
 /** Returns the memory usage at which the system kills or throttles this process. */
-export function fatalMemory(): number {
+export function hardMemoryLimit(): number {
   return Math.min(totalmem(), containerMemory());
 }
 

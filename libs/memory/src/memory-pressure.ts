@@ -3,13 +3,13 @@ import type { MemoryBudget } from "./memory-budget";
 
 /** How near a process is to its memory limit. `MemoryBudget` has the two thresholds. */
 export interface MemoryPressure {
-  readonly isShort: boolean;
-  readonly isFull: boolean;
+  readonly isUnderPressure: boolean;
+  readonly isCritical: boolean;
   /** Reports newly allocated bytes. After many of them the memory is measured again, because a burst can be over before a timer fires. */
-  took(bytes: number): void;
+  recordAllocation(bytes: number): void;
 }
 
-export const NO_PRESSURE: MemoryPressure = { isShort: false, isFull: false, took: () => undefined };
+export const NO_PRESSURE: MemoryPressure = { isUnderPressure: false, isCritical: false, recordAllocation: () => undefined };
 
 export interface PressureGaugeDependencies {
   readonly clock: Pick<Clock, "now">;
@@ -25,18 +25,18 @@ const TRIM_INTERVAL_MS = { growing: 30, steady: 1000 };
 /** Compares the RSS with the budget. The allocator's free pages never count as pressure, because the gauge trims them first. */
 export class PressureGauge {
   /** How much more the process may allocate before it is under memory pressure. */
-  roomBytes = 0;
-  isFull = false;
+  headroomBytes = 0;
+  isCritical = false;
   #trimmedAt = -Infinity;
   #bytesAfterTrim = 0;
 
   constructor(
-    private readonly budget: Pick<MemoryBudget, "shortBytes" | "fullBytes" | "garbageBytes">,
+    private readonly budget: Pick<MemoryBudget, "pressureBytes" | "criticalBytes" | "garbageBytes">,
     private readonly dependencies: PressureGaugeDependencies,
   ) {}
 
   measure(): void {
-    const { shortBytes: pressureBytes, fullBytes: criticalBytes, garbageBytes } = this.budget;
+    const { pressureBytes, criticalBytes, garbageBytes } = this.budget;
     let bytes = this.dependencies.residentBytes();
     const sinceTrimMs = this.dependencies.clock.now() - this.#trimmedAt;
     // Without growth there is little to return, and a process may stay near its limit for days.
@@ -44,8 +44,8 @@ export class PressureGauge {
     const trimIntervalMs = hasGrown ? TRIM_INTERVAL_MS.growing : TRIM_INTERVAL_MS.steady;
     if (bytes > pressureBytes && sinceTrimMs >= trimIntervalMs) bytes = this.#trim();
     this.#bytesAfterTrim = Math.min(this.#bytesAfterTrim, bytes);
-    this.roomBytes = pressureBytes - bytes;
-    this.isFull = bytes > criticalBytes;
+    this.headroomBytes = pressureBytes - bytes;
+    this.isCritical = bytes > criticalBytes;
   }
 
   /** @returns The resident bytes afterwards. */

@@ -1,22 +1,22 @@
 import { setFlagsFromString } from "node:v8";
 import { backgroundClock, systemClock } from "@quorate/base";
-import { mebibytes } from "@quorate/options";
+import { formatMebibytes } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 import { tuneAllocator } from "./allocator";
 import { ClientMemory } from "./client-memory";
 import { returnFreePages } from "./free-pages";
-import type { HeapKeeper } from "./heap-keeper";
-import { INCOMPLETE_REQUESTS, IncompleteRequests } from "./incomplete-requests";
-import { fatalBudget, memoryBudget, type MemoryBudget, AMPLE_BYTES } from "./memory-budget";
-import { MemoryCells, THREADS } from "./memory-cells";
+import type { GcScheduler } from "./heap-keeper";
+import { INCOMPLETE_REQUEST_DEFAULTS, IncompleteRequests } from "./incomplete-requests";
+import { hardLimitBudget, memoryBudget, type MemoryBudget, AMPLE_BYTES } from "./memory-budget";
+import { SharedMemoryStats, THREADS } from "./memory-cells";
 import { quietTimeOfProcess } from "./quiet-time";
 import { residentBytes } from "./resident-bytes";
 import { readSystemFile } from "./memory-limit";
 import { PressureGauge, type MemoryPressure } from "./memory-pressure";
-import { keepHeap, shareBudget } from "./thread-heap";
+import { startGcScheduler, shareBudget } from "./thread-heap";
 
 /** The RSS of a process and its broker in bytes, broken down by what uses it. */
-export interface MemoryUses {
+export interface MemoryBreakdown {
   /** JavaScript objects of all threads. */
   readonly heaps: number;
   /** The buffers of requests, responses, entries, events and cached rows. */
@@ -41,10 +41,10 @@ export class ProcessMemory implements MemoryPressure {
   readonly incomplete: IncompleteRequests;
   /** Called when a client reaches one of the memory limits. The gateway of this process counts that in a metric. */
   limitReached: (limit: "body-time" | "incomplete-requests" | "unread-answers") => void = () => undefined;
-  becameShort: () => void = () => undefined;
-  readonly #sharedStats = new MemoryCells();
+  onPressure: () => void = () => undefined;
+  readonly #sharedStats = new SharedMemoryStats();
   readonly #gauge: PressureGauge;
-  readonly #gcScheduler: HeapKeeper | undefined;
+  readonly #gcScheduler: GcScheduler | undefined;
   #unmeasuredBytes = 0;
   #brokerBytes = 0;
   #brokerMeasuredAt = -Infinity;
@@ -56,11 +56,11 @@ export class ProcessMemory implements MemoryPressure {
     logger?: Logger,
   ) {
     this.clients = new ClientMemory(
-      { advisedBytes: budget.clientBytes, bytesMax: fatalBudget().clientBytes },
+      { advisedBytes: budget.clientBytes, bytesMax: hardLimitBudget().clientBytes },
       logger,
     );
     this.incomplete = new IncompleteRequests(
-      { ...INCOMPLETE_REQUESTS, bytesMax: budget.incompleteBytes, memory: this },
+      { ...INCOMPLETE_REQUEST_DEFAULTS, bytesMax: budget.incompleteBytes, memory: this },
       systemClock,
       (limit) => this.limitReached(limit),
     );
@@ -75,15 +75,15 @@ export class ProcessMemory implements MemoryPressure {
     returnFreePages(backgroundClock, quietTimeOfProcess(), () => allocator.trimInBackground());
     this.#measure();
     shareBudget(budget, this.#sharedStats);
-    this.#gcScheduler = keepHeap("main", () => this.#measure());
+    this.#gcScheduler = startGcScheduler("main", () => this.#measure());
   }
 
-  get isShort(): boolean {
-    return this.#gauge.roomBytes < 0;
+  get isUnderPressure(): boolean {
+    return this.#gauge.headroomBytes < 0;
   }
 
-  get isFull(): boolean {
-    return this.#gauge.isFull;
+  get isCritical(): boolean {
+    return this.#gauge.isCritical;
   }
 
   /** True if the process was under memory pressure in the last minute. */
@@ -96,12 +96,12 @@ export class ProcessMemory implements MemoryPressure {
     return this.#pressureCount;
   }
 
-  took(bytes: number): void {
+  recordAllocation(bytes: number): void {
     this.#unmeasuredBytes += bytes;
-    if (this.#unmeasuredBytes > UNMEASURED_BYTES_MAX) this.#gcScheduler?.look();
+    if (this.#unmeasuredBytes > UNMEASURED_BYTES_MAX) this.#gcScheduler?.check();
   }
 
-  uses(): MemoryUses {
+  uses(): MemoryBreakdown {
     const resident = residentBytes();
     const code = statusBytes("self", "RssFile");
     const heaps = THREADS.reduce((bytes, thread) => bytes + this.#sharedStats.heapBytes(thread), 0);
@@ -115,12 +115,12 @@ export class ProcessMemory implements MemoryPressure {
   #measure(): void {
     this.#unmeasuredBytes = 0;
     this.#gauge.measure();
-    if (this.isShort) this.#lastPressureAt = systemClock.now();
-    const hasPressureBegun = this.isShort && this.#sharedStats.roomBytes >= 0;
-    this.#sharedStats.roomBytes = this.#gauge.roomBytes;
+    if (this.isUnderPressure) this.#lastPressureAt = systemClock.now();
+    const hasPressureBegun = this.isUnderPressure && this.#sharedStats.headroomBytes >= 0;
+    this.#sharedStats.headroomBytes = this.#gauge.headroomBytes;
     if (!hasPressureBegun) return;
     this.#pressureCount += 1;
-    this.becameShort();
+    this.onPressure();
   }
 
   #brokerRss(): number {
@@ -141,7 +141,7 @@ export function processMemory(): ProcessMemory | undefined {
 
 /** Returns the incomplete requests of this process, or new ones if it has no memory limit. */
 export function incompleteRequests(): IncompleteRequests {
-  return instance?.incomplete ?? new IncompleteRequests(INCOMPLETE_REQUESTS, systemClock);
+  return instance?.incomplete ?? new IncompleteRequests(INCOMPLETE_REQUEST_DEFAULTS, systemClock);
 }
 
 /**
@@ -149,19 +149,19 @@ export function incompleteRequests(): IncompleteRequests {
  *
  * @param configuredLimit The value of `--memory-limit`.
  */
-export function keepMemoryLimit(configuredLimit: number | undefined, logger?: Logger): ProcessMemory {
+export function enforceMemoryLimit(configuredLimit: number | undefined, logger?: Logger): ProcessMemory {
   if (instance !== undefined) return instance;
   instance = new ProcessMemory(memoryBudget(configuredLimit), logger);
   const { bytes, source, availableBytes } = instance.budget.limit;
   if (availableBytes !== undefined)
     logger?.warn(
-      `the ${source} has only ${mebibytes(availableBytes)} of memory: a high load may get this process killed`,
+      `the ${source} has only ${formatMebibytes(availableBytes)} of memory: a high load may get this process killed`,
       {
-        remedy: `give it at least ${mebibytes(bytes)}`,
+        remedy: `give it at least ${formatMebibytes(bytes)}`,
       },
     );
   else if (configuredLimit !== undefined && source !== "option")
-    logger?.warn(`--memory-limit is more than the ${source} has, so the limit is ${mebibytes(bytes)}`);
+    logger?.warn(`--memory-limit is more than the ${source} has, so the limit is ${formatMebibytes(bytes)}`);
   return instance;
 }
 

@@ -1,6 +1,6 @@
-import { backgroundClock, everyBeat, type Clock } from "@quorate/base";
+import { backgroundClock, setAlignedInterval, type Clock } from "@quorate/base";
 
-export const BEAT_MS = 1000;
+export const CPU_SAMPLE_MS = 1000;
 /** A process is busy if its CPU usage within one sample reaches this fraction of a core. */
 const BUSY_CPU_USAGE = 0.25;
 
@@ -15,10 +15,10 @@ export type QuietMs = () => number;
 export function measureQuietTime(clock: Clock, cpuTimeMs: () => number): QuietMs {
   let usedMs = cpuTimeMs();
   let busyAt = clock.now();
-  everyBeat(clock, BEAT_MS, () => {
+  setAlignedInterval(clock, CPU_SAMPLE_MS, () => {
     const usedBeforeMs = usedMs;
     usedMs = cpuTimeMs();
-    if (usedMs - usedBeforeMs >= BUSY_CPU_USAGE * BEAT_MS) busyAt = clock.now();
+    if (usedMs - usedBeforeMs >= BUSY_CPU_USAGE * CPU_SAMPLE_MS) busyAt = clock.now();
   });
   return () => clock.now() - busyAt;
 }

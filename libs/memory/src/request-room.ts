@@ -1,4 +1,4 @@
-import type { RequestRoom } from "@quorate/transport";
+import type { RequestMemoryBudget } from "@quorate/transport";
 import type { IncompleteRequests } from "./incomplete-requests";
 import type { MemoryPressure } from "./memory-pressure";
 
@@ -8,11 +8,11 @@ import type { MemoryPressure } from "./memory-pressure";
  * With enough memory they don't count. The client library sends the first part of each of its requests before any second part, so a
  * harmless burst of requests would exceed the limit for a moment, and be refused.
  */
-export function requestRoom(incomplete: IncompleteRequests, memory: MemoryPressure): RequestRoom {
+export function fragmentedRequestLimit(incomplete: IncompleteRequests, memory: MemoryPressure): RequestMemoryBudget {
   return {
     hold(request, bytes, addedBytes) {
-      if (memory.isShort) incomplete.track(request, bytes);
-      else memory.took(addedBytes);
+      if (memory.isUnderPressure) incomplete.track(request, bytes);
+      else memory.recordAllocation(addedBytes);
     },
     release: (request) => incomplete.release(request),
   };

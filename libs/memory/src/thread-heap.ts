@@ -2,12 +2,12 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import { backgroundClock } from "@quorate/base";
-import { HeapKeeper, type Collection, type HeapKeeperOptions } from "./heap-keeper";
-import { MemoryCells, type ThreadName } from "./memory-cells";
+import { GcScheduler, type GcKind, type GcSchedulerOptions } from "./heap-keeper";
+import { SharedMemoryStats, type ThreadName } from "./memory-cells";
 
 /** The budget of a process, which Node passes as environment data to every thread that starts later. */
-interface SharedBudget extends HeapKeeperOptions {
-  readonly cells: SharedArrayBuffer;
+interface SharedBudget extends GcSchedulerOptions {
+  readonly statsBuffer: SharedArrayBuffer;
 }
 
 const SHARED_BUDGET = "quorate memory budget";
@@ -18,30 +18,30 @@ const GC_OPTIONS = {
   shrink: { type: "major", flavor: "last-resort" },
 } as const;
 
-export function shareBudget({ garbageBytes, shrinkAfterMs }: HeapKeeperOptions, stats: MemoryCells): void {
+export function shareBudget({ garbageBytes, shrinkAfterMs }: GcSchedulerOptions, stats: SharedMemoryStats): void {
   setEnvironmentData(SHARED_BUDGET, {
     garbageBytes,
     shrinkAfterMs,
-    cells: stats.memory,
+    statsBuffer: stats.memory,
   } satisfies SharedBudget);
 }
 
 /** Keeps the heap of this thread within the budget of its process, if that has one. */
-export function keepHeap(thread: ThreadName, onChecked?: () => void): HeapKeeper | undefined {
+export function startGcScheduler(thread: ThreadName, onChecked?: () => void): GcScheduler | undefined {
   const budget = getEnvironmentData(SHARED_BUDGET) as SharedBudget | undefined;
   if (budget === undefined) return undefined;
-  const stats = new MemoryCells(budget.cells);
-  const scheduler = new HeapKeeper(budget, {
+  const stats = new SharedMemoryStats(budget.statsBuffer);
+  const scheduler = new GcScheduler(budget, {
     clock: backgroundClock,
     measure: () => {
       const heap = getHeapStatistics();
-      stats.measured(thread, heap.total_physical_size, heap.external_memory);
+      stats.record(thread, heap.total_physical_size, heap.external_memory);
       return { objectBytes: heap.used_heap_size, bufferBytes: heap.external_memory };
     },
     collect,
     hasCollectedAll: fullCollectionProbe(),
-    roomBytes: () => stats.roomBytes,
-    ...(onChecked !== undefined && { looked: onChecked }),
+    headroomBytes: () => stats.headroomBytes,
+    ...(onChecked !== undefined && { onChecked }),
   });
   scheduler.start();
   return scheduler;
@@ -60,11 +60,11 @@ export function fullCollectionProbe(): () => boolean {
   };
 }
 
-type Collector = (options?: (typeof GC_OPTIONS)[Collection]) => void;
+type Collector = (options?: (typeof GC_OPTIONS)[GcKind]) => void;
 
 let collector = (globalThis as { gc?: Collector }).gc;
 
-function collect(collection: Collection): void {
+function collect(collection: GcKind): void {
   if (collector === undefined) {
     // The flag is reset at once, because V8 refuses precompiled modules while a flag is changed. If another thread resets it too early, the next call tries again.
     setFlagsFromString("--expose-gc");

@@ -23,30 +23,30 @@ export { CountedView } from "./counts/counted-view";
 export { EVENT_ROW_BYTES, EventRecorder, type EventRecorderOptions } from "./history/event-recorder";
 export { readRangeEvents, type EventStore } from "./history/range-events";
 export { NO_END } from "./model/key-intervals";
-export { SimpleRevisions } from "./history/simple-revisions";
+export { RepeatedChangeTracker } from "./history/simple-revisions";
 export { decodeEventRow, EventFormatError, mainOfEventRowKey } from "./rows/event-row";
-export { KeyValueHash, rowWork, type HashRun } from "./history/hash-kv";
+export { KeyValueHash, rowWork, type IncrementalHash } from "./history/hash-kv";
 export { leaseOfLatest, liveKeyValueBytes } from "./rows/latest-row";
-export { forgetKey, LoadingSession, type LoadedChange } from "./sessions/loading-session";
+export { deleteWithoutEvent, LoadingSession, type LoadedChange } from "./sessions/loading-session";
 export { isEmptyRange, isSingleKey, rangeContains, upperBound } from "./model/key-range";
 export { keyFromBinaryString, readNamed } from "./rows/named-rows";
 export { prefixSizes, type PartSize, type PrefixSizes, type Steps } from "./counts/prefix-sizes";
 export { range, rangeSlice, type RangeSlice } from "./ranges/range";
 export { isSpent, type RangeBudget } from "./ranges/range-budget";
-export { changesAfter, RetainedHistoryFilter, retainedLatestVersion, valueBefore } from "./history/readable-history";
+export { changesAfter, RetainedHistoryFilter, retainedLatestVersion, retainedLargeValue } from "./history/readable-history";
 export { ReplayMismatchError, ReplaySession } from "./sessions/replay-session";
 export { ReadTxn, readsRanges, type ReadTxnResult } from "./transactions/read-txn";
 export { CachedView } from "./caches/cached-view";
 export { KeyValueCache } from "./caches/key-value-cache";
 export { SortedRange, type SortedRangeResult } from "./ranges/sorted-range";
-export { storedChange } from "./rows/stored-key-value";
+export { encodeEtcdChange } from "./rows/stored-key-value";
 export { decodeLatestVersion, withValues } from "./rows/stored-version";
 export { keyLengthOf, PackedKeyValue, valueLengthOf } from "./model/packed-key-value";
 export { UnreadValue } from "./model/unread-value";
 export { rollbackTo } from "./sessions/rollback";
 export { checkTxn, choosePath, runTxn, type TxnPath } from "./transactions/txn";
-export { Operations, withoutPrevKv, type TxnStore } from "./transactions/operations";
-export { UnreadRanges, unreadResponse, type CurrentStore } from "./ranges/unread-range";
+export { OperationRunner, withoutPrevKv, type TxnStore } from "./transactions/operations";
+export { UnreadRangeReader, unreadResponse, type CurrentStore } from "./ranges/unread-range";
 export { isReadOnlyTxn, isSerializableTxn, mayPut } from "./model/txn-kind";
 export * from "./model/types";
 export {
@@ -65,8 +65,8 @@ export * from "./model/view";
 export {
   WriteSession,
   type ChangeCounts,
-  type KeptValue,
-  type KeySizes,
+  type RewrittenValue,
+  type KeySizeListener,
   type LeaseAttachments,
   type WriteSessionDependencies,
 } from "./sessions/write-session";

@@ -122,6 +122,6 @@ export class MvccFixture {
 }
 
 /** Formats each key-value as "key=value". */
-export function shown(kvs: readonly KeyValue[]): string[] {
+export function formatKeyValues(kvs: readonly KeyValue[]): string[] {
   return kvs.map((kv) => `${decodeUtf8(kv.key)}=${decodeUtf8(kv.value)}`);
 }

@@ -1,9 +1,9 @@
-import { copyBytes, EMPTY_BYTES, OWN_MEMORY, writeUint64 } from "@quorate/base";
+import { copyBytes, EMPTY_BYTES, UNPOOLED_ALLOCATOR, writeUint64 } from "@quorate/base";
 import {
-  encodeEnd,
+  encodeEndRow,
   endRowKey,
   isEndRowKey,
-  isSeparate,
+  hasSeparateValue,
   toSeparateLatestRow,
 } from "../src/migrations/separate-values";
 import type { Revision } from "../src/model/types";
@@ -37,13 +37,13 @@ export function separateLargeValues(view: ReadView, batch: WriteBatch, inlineByt
   for (const [key, row] of readAllRows(view, "history")) {
     if (isEndRowKey(key) || readSupersedingRevision(row) === 0 || valueOfHistory(row).length <= inlineBytesMax)
       continue;
-    put("history", endRowKey(key), encodeEnd(readSupersedingRevision(row), OWN_MEMORY));
+    put("history", endRowKey(key), encodeEndRow(readSupersedingRevision(row), UNPOOLED_ALLOCATOR));
     writeUint64(row, SUPERSEDING_FIELD, 0);
     put("history", key, row);
   }
   for (const [key, row] of readAllRows(view, "latest")) {
-    if (isSeparate(row) || valueBytesOfLatest(row) <= inlineBytesMax) continue;
-    put("history", historyKey(key, modRevisionOfLatest(row)), toHistoryRow(row, 0 as Revision, OWN_MEMORY));
+    if (hasSeparateValue(row) || valueBytesOfLatest(row) <= inlineBytesMax) continue;
+    put("history", historyKey(key, modRevisionOfLatest(row)), toHistoryRow(row, 0 as Revision, UNPOOLED_ALLOCATOR));
     put("latest", key, toSeparateLatestRow(row));
   }
   return growth;

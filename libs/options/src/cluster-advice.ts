@@ -1,4 +1,4 @@
-import { majorityOf, spareVoters } from "@quorate/quorum";
+import { majorityOf, toleratedFailures } from "@quorate/quorum";
 
 /** A hint for an operator about a setting that works but has a disadvantage. */
 export interface Advice {
@@ -17,7 +17,7 @@ const VOTERS_MAX = 7;
  * @param voters The number of members, without learners.
  */
 export function voterCountAdvice(voters: number, hasWitness = false): Advice | undefined {
-  const faultTolerance = spareVoters(voters, voters);
+  const faultTolerance = toleratedFailures(voters, voters);
   if (voters > 1 && voters % 2 === 0 && !hasWitness)
     return {
       text: `${voters} voters survive the loss of ${faultTolerance}, as ${voters - 1} do: a majority is ${majorityOf(voters)}, and the extra voter is one more that may break`,

@@ -9,11 +9,11 @@ export interface ConfigurationProblem {
   /** The allowed values, or the rule that is broken. */
   readonly allowed: string;
   /** Set if the problem may be transient: the value may be right, but what it names isn't there yet, such as a file on a late mount or a DNS record. */
-  readonly mayPass?: boolean;
+  readonly isTransient?: boolean;
 }
 
 /** A violated rule between options: its message, alone or together with `isTransient`. */
-export type BrokenRule = string | Pick<ConfigurationProblem, "allowed" | "mayPass">;
+export type BrokenRule = string | Pick<ConfigurationProblem, "allowed" | "isTransient">;
 
 /** A process was started with invalid options. The message lists all problems, one per line. */
 export class ConfigurationError extends Error {
@@ -28,7 +28,7 @@ export class ConfigurationError extends Error {
 
   /** 64 if all problems are transient, and otherwise 2. The systemd units restart a process after 64, but not after 2. */
   get exitCode(): 2 | 64 {
-    return this.problems.every(({ mayPass: isTransient }) => isTransient === true) ? 64 : 2;
+    return this.problems.every(({ isTransient }) => isTransient === true) ? 64 : 2;
   }
 }
 

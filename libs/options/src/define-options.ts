@@ -298,6 +298,6 @@ function formatValue(value: unknown): string {
 }
 
 /** Returns a comma-separated list of the flags of those named options that are set and not false. */
-export function givenFlags<Options>(options: Options, names: readonly (keyof Options & string)[]): string {
+export function listSetFlags<Options>(options: Options, names: readonly (keyof Options & string)[]): string {
   return names.flatMap((name) => (options[name] ? `--${flagName(name)}` : [])).join(", ");
 }

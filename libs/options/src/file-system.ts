@@ -93,16 +93,16 @@ export function freeSpaceAdvice(
 ): Advice | undefined {
   const needed = quotaBytes - usedBytes;
   if (freeBytes >= needed) return undefined;
-  const quota = Number.isFinite(quotaBytes) ? mebibytes(quotaBytes) : "not limited";
+  const quota = Number.isFinite(quotaBytes) ? formatMebibytes(quotaBytes) : "not limited";
   return {
     text:
-      `the quota is ${quota}, and ${mebibytes(freeBytes)} are free: the disk may be full before the quota refuses writes, and then ` +
+      `the quota is ${quota}, and ${formatMebibytes(freeBytes)} are free: the disk may be full before the quota refuses writes, and then ` +
       "the member ends",
     remedy: "Lower --quota-backend-bytes, or make room.",
   };
 }
 
-export function mebibytes(bytes: number): string {
+export function formatMebibytes(bytes: number): string {
   return `${Math.floor(bytes / 2 ** 20)} MiB`;
 }
 

@@ -9,7 +9,7 @@ export {
 export {
   defineOptions,
   flagName,
-  givenFlags,
+  listSetFlags,
   parseOptionsOrExit,
   pickOptions,
   type Environment,
@@ -20,7 +20,7 @@ export {
 } from "./define-options";
 export { dnsSearchNames } from "./dns-search";
 export { parseDurationMs } from "./duration";
-export { fileSystemAdvice, inspectFileSystem, freeSpaceAdvice, mebibytes, listDataDirectory } from "./file-system";
+export { fileSystemAdvice, inspectFileSystem, freeSpaceAdvice, formatMebibytes, listDataDirectory } from "./file-system";
 export { failure, ok, warning, type Finding } from "./finding";
 export {
   isEncryptedUrl,
@@ -30,7 +30,7 @@ export {
   socketPathOf,
   withoutZone,
   withPort,
-  withZoneSign,
+  withZoneSeparator,
 } from "./listen-url";
 export { checkLogOutputs, LOG_OPTIONS, toLoggerOptions, type LogSettings } from "./log-options";
 export {
@@ -49,11 +49,11 @@ export {
   BROKER_OPTIONS,
   checkProbeOptions,
   NO_PROBES,
-  processName,
+  processNameOption,
   PROBE_OPTIONS,
   SERVICE_OPTIONS,
 } from "./service-options";
-export { explained, systemReason } from "./system-reason";
+export { explainError, describeFileError } from "./system-reason";
 export {
   checkClientCertificates,
   checkTlsSettings,

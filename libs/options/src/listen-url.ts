@@ -37,7 +37,7 @@ export function withoutZone(url: string): string {
 }
 
 /** Returns the URL with `separator` before the zone of a link-local address. An address has `%` there, and a strict URL has `%25`. */
-export function withZoneSign(url: string, separator: "%" | "%25"): string {
+export function withZoneSeparator(url: string, separator: "%" | "%25"): string {
   return url.replace(ZONE, `${separator}$1`);
 }
 

@@ -70,7 +70,7 @@ export function checkLogOutputs(outputs: readonly string[]): BrokenRule[] {
       accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);
       return [];
     } catch (error) {
-      return [{ allowed: `--log-outputs: ${path} can't be written: ${messageOf(error)}`, mayPass: true }];
+      return [{ allowed: `--log-outputs: ${path} can't be written: ${messageOf(error)}`, isTransient: true }];
     }
   });
 }

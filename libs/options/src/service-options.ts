@@ -3,7 +3,7 @@ import type { OptionDefinition, OptionsOf } from "./define-options";
 import { clusterNameFromToken } from "./cluster-token";
 import { listenUrl } from "./listen-url";
 import { LOG_OPTIONS } from "./log-options";
-import { checkTlsSettings, PAGE_TLS_SETTINGS, type TlsSettings } from "./tls-settings";
+import { checkTlsSettings, PROBE_TLS_SETTINGS, type TlsSettings } from "./tls-settings";
 import { brokerAddress, integer, listOf, matching, text } from "./schemas";
 
 /** Options for the login to the brokers. A broker's URL can have a user and a password instead. */
@@ -60,7 +60,7 @@ export const PROBE_OPTIONS = {
     description:
       "Addresses that serve /livez, /readyz, /health and /metrics. Unless given, these endpoints are not served",
   },
-  ...PAGE_TLS_SETTINGS,
+  ...PROBE_TLS_SETTINGS,
 } as const;
 
 /** The values of {@link PROBE_OPTIONS} for a service without a probe server. */
@@ -80,7 +80,7 @@ export function checkProbeOptions(
  *
  * @param defaultName The name of the service.
  */
-export function processName(defaultName: string): OptionDefinition<z.ZodType<string>> {
+export function processNameOption(defaultName: string): OptionDefinition<z.ZodType<string>> {
   return {
     schema: matching(/[^,=\p{Cc}]{1,255}/u, "up to 255 characters without , and ="),
     description: "Name of this process in its logs and on the broker",

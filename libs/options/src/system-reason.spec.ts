@@ -1,5 +1,5 @@
 import { mkdirSync, openSync, readFileSync } from "node:fs";
-import { systemReason } from "./system-reason";
+import { describeFileError } from "./system-reason";
 
 function errorOf(work: () => unknown): unknown {
   try {
@@ -16,6 +16,6 @@ describe("the reason why the system refuses a file", () => {
     [() => openSync(`${__filename}/x`, "r"), "a part of the path is a file"],
     [() => mkdirSync("\0"), /null bytes/],
   ])("is in words: %#", (work, expected) => {
-    expect(systemReason(errorOf(work))).toMatch(expected);
+    expect(describeFileError(errorOf(work))).toMatch(expected);
   });
 });

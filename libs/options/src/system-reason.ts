@@ -19,17 +19,17 @@ const REASONS: Readonly<Record<string, string>> = {
  *
  * @param createdPath The path that should have been created, if any. Node reports `ENOENT` for a directory that it can't create.
  */
-export function systemReason(error: unknown, createdPath?: string): string {
+export function describeFileError(error: unknown, createdPath?: string): string {
   const { code = "" } = asError(error) as NodeJS.ErrnoException;
   const cause = code === "ENOENT" && createdPath !== undefined ? (parentDirectoryError(createdPath) ?? code) : code;
   return REASONS[cause] ?? messageOf(error);
 }
 
 /** Returns the message of an error. For a file system error, an explanation in plain words comes first. */
-export function explained(error: Error): string {
+export function explainError(error: Error): string {
   const { syscall, path } = error as NodeJS.ErrnoException;
   if (syscall === undefined) return error.message;
-  const reason = systemReason(error, syscall === "mkdir" ? path : undefined);
+  const reason = describeFileError(error, syscall === "mkdir" ? path : undefined);
   return reason === error.message ? reason : `${reason} (${error.message})`;
 }
 

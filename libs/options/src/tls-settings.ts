@@ -1,7 +1,7 @@
 import { isEncryptedUrl, withoutZone } from "./listen-url";
 import { integer, listOf, matching, oneOf, onOrOff, text } from "./schemas";
 import { selfSignedCertificate, selfSignedFiles, type TlsOptions } from "@quorate/tls";
-import { givenFlags, type OptionsOf } from "./define-options";
+import { listSetFlags, type OptionsOf } from "./define-options";
 
 /** Maps the IANA names of all TLS 1.2 cipher suites that etcd accepts to OpenSSL's names. The last ones are so weak that OpenSSL lacks them. */
 const TLS12_SUITES: ReadonlyMap<string, string | undefined> = new Map([
@@ -92,7 +92,7 @@ export const TLS_SETTINGS = {
 } as const;
 
 /** The TLS options of a server that has only health probes and metrics. It doesn't generate self-signed certificates. */
-export const PAGE_TLS_SETTINGS = (({ autoTls: _, selfSignedCertValidity: __, ...rest }) => rest)(
+export const PROBE_TLS_SETTINGS = (({ autoTls: _, selfSignedCertValidity: __, ...rest }) => rest)(
   TLS_SETTINGS,
 );
 
@@ -123,7 +123,7 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
     else if (certFile === undefined && !autoTls)
       problems.push("an https:// or tls:// address needs --cert-file and --key-file, or --auto-tls");
   }
-  const restrictingFlags = givenFlags(settings, ["clientCrlFile", "clientCertAllowedHostname"]);
+  const restrictingFlags = listSetFlags(settings, ["clientCrlFile", "clientCertAllowedHostname"]);
   if (urls.some(isEncryptedUrl) && restrictingFlags !== "" && !settings.clientCertAuth && !settings.trustedCaFile)
     problems.push(
       `${restrictingFlags} would have no effect: clients are not asked for a certificate. Give --trusted-ca-file, or leave these flags out`,
@@ -135,7 +135,7 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
 
 /** @returns A sentence if the settings restrict clients by their certificates, but none of `urls` could ask for one. */
 export function checkClientCertificates(settings: TlsSettings, urls: readonly string[]): string[] {
-  const flags = givenFlags(settings, [
+  const flags = listSetFlags(settings, [
     "trustedCaFile",
     "clientCertAuth",
     "clientCrlFile",

@@ -32,7 +32,7 @@ export function findNatsServer(
 }
 
 /** Returns advice on how to install nats-server on this system. */
-export function natsServerInstallation(): string {
+export function natsServerInstallHint(): string {
   if (findProgram("apt-get") !== undefined) return "`sudo apt-get install nats-server`";
   if (process.platform === "darwin" || findProgram("brew") !== undefined) return "`brew install nats-server`";
   return "an archive from https://github.com/nats-io/nats-server/releases";

@@ -9,17 +9,17 @@ describe("the ports of a cluster that starts", () => {
     using second = new PortReservations();
     const [wanted, next] = [await freePort(HOST, 0), await freePort(HOST, 0)];
     expect(await first.choose(HOST, [wanted, next])).toBe(wanted);
-    expect(await second.take(HOST, wanted)).toBe(false);
+    expect(await second.tryReserve(HOST, wanted)).toBe(false);
     expect(await second.choose(HOST, [wanted, next])).toBe(next);
     first[Symbol.dispose]();
-    expect(await second.take(HOST, wanted)).toBe(true);
+    expect(await second.tryReserve(HOST, wanted)).toBe(true);
   });
 
   it("are held, and out of the reach of outgoing connections, also if none is preferred", async () => {
     using first = new PortReservations();
     using second = new PortReservations();
     const port = await first.choose(HOST, []);
-    expect([port > 60_999, await second.take(HOST, port)]).toEqual([true, false]);
+    expect([port > 60_999, await second.tryReserve(HOST, port)]).toEqual([true, false]);
   });
 
   it("are never reserved for two clusters", async () => {
@@ -35,7 +35,7 @@ describe("the ports of a cluster that starts", () => {
     await new Promise<void>((resolve) => void server.listen(0, HOST, resolve));
     const { port } = server.address() as AddressInfo;
     using ports = new PortReservations();
-    expect(await ports.take(HOST, port)).toBe(false);
+    expect(await ports.tryReserve(HOST, port)).toBe(false);
     server.close();
   });
 });

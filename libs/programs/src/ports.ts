@@ -53,7 +53,7 @@ export class PortReservations implements Disposable {
   /** Reserves the first of `preferred` that is free, or else a fallback port. An ephemeral port is the last resort, because it could be taken before its server listens. */
   async choose(host: string, preferred: readonly number[]): Promise<number> {
     const fallbackPorts = Array.from({ length: FALLBACK_RANGE.tries }, () => randomInt(FALLBACK_RANGE.lowest, FALLBACK_RANGE.highest));
-    for (const port of [...preferred, ...fallbackPorts]) if (await this.take(host, port)) return port;
+    for (const port of [...preferred, ...fallbackPorts]) if (await this.tryReserve(host, port)) return port;
     return await freePort(host);
   }
 
@@ -65,13 +65,13 @@ export class PortReservations implements Disposable {
       if (tries > count + missesMax)
         throw new Error(`There are no ${count} free ports from ${lowest} to ${highest}`);
       const port = randomInt(lowest, highest);
-      if (await this.take(LOOPBACK, port)) ports.push(port);
+      if (await this.tryReserve(LOOPBACK, port)) ports.push(port);
     }
     return ports;
   }
 
   /** Tries to reserve one port. Returns false if another process uses it or has reserved it. */
-  async take(host: string, port: number): Promise<boolean> {
+  async tryReserve(host: string, port: number): Promise<boolean> {
     const release = await lockPort(host, port);
     if (release === undefined) return false;
     this.#releases.push(release);
@@ -84,7 +84,7 @@ export class PortReservations implements Disposable {
 }
 
 /** Returns whether a server accepts a connection within `timeoutMs`. */
-export function accepts(host: string, port: number, timeoutMs: number): Promise<boolean> {
+export function acceptsConnections(host: string, port: number, timeoutMs: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: timeoutMs });
     const finish = (accepted: boolean): void => {

@@ -3,9 +3,9 @@ import { readdir, readFile } from "node:fs/promises";
 /** What the operating system knows about an unresponsive process. */
 export interface ProcessActivity {
   /** True if one of its threads is running, runnable, or in uninterruptible sleep, as when it waits for its memory. */
-  readonly wantsToRun: boolean;
+  readonly isRunnable: boolean;
   /** The CPU time that the process has used, in milliseconds. */
-  readonly usedMs: number;
+  readonly cpuTimeMs: number;
 }
 
 /** The length of a clock tick in `/proc`. It is the same on every architecture that Node supports. */
@@ -22,9 +22,9 @@ export async function processActivity(pid: number): Promise<ProcessActivity | un
     const cpuTimeMs = (Number(statFields[11]) + Number(statFields[12])) * TICK_MS;
     for (const thread of await readdir(`/proc/${pid}/task`)) {
       const [state] = await readStatFields(`/proc/${pid}/task/${thread}`);
-      if (state === "R" || state === "D") return { wantsToRun: true, usedMs: cpuTimeMs };
+      if (state === "R" || state === "D") return { isRunnable: true, cpuTimeMs };
     }
-    return { wantsToRun: false, usedMs: cpuTimeMs };
+    return { isRunnable: false, cpuTimeMs };
   } catch {
     return undefined;
   }

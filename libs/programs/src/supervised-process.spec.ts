@@ -1,10 +1,10 @@
 import { EventEmitter, once } from "node:events";
-import { SupervisedProcess, type Exit, type Launch } from "./supervised-process";
+import { SupervisedProcess, type Exit, type LaunchOptions } from "./supervised-process";
 
 /** Ignores SIGTERM, and says when it does. */
 const STUBBORN = ["/bin/sh", "-c", 'trap "" TERM; echo ready; exec sleep 60'];
 
-describe.each<Partial<Launch>>([{}, { guard: { signal: "KILL" } }])(
+describe.each<Partial<LaunchOptions>>([{}, { guard: { signal: "KILL" } }])(
   "a supervised process with %j",
   (options) => {
     const events = new EventEmitter();
@@ -24,7 +24,7 @@ describe.each<Partial<Launch>>([{}, { guard: { signal: "KILL" } }])(
       );
       child.start();
       await once(events, "given up");
-      expect(exits).toEqual(Array(2).fill({ code: 3, how: "exit code 3" }));
+      expect(exits).toEqual(Array(2).fill({ code: 3, reason: "exit code 3" }));
       expect([child.status, child.pid]).toEqual(["failed", undefined]);
     });
 

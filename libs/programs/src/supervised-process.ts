@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { startTimer, type Timer } from "@quorate/base";
 
 /** How a process is started. */
-export interface Launch {
+export interface LaunchOptions {
   /** The program and its arguments. */
   readonly command: readonly string[];
   readonly env: NodeJS.ProcessEnv;
@@ -24,15 +24,15 @@ export interface Exit {
   /** The exit code, or `null` if a signal has killed the process. */
   readonly code: number | null;
   /** A description for messages: the exit code, the signal, or why the process could not start. */
-  readonly how: string;
+  readonly reason: string;
 }
 
 /** The state of a supervised process. "restarting": it has exited unexpectedly, and will be started again. "failed": it has exited unexpectedly, and stays down. */
 export type ProcessStatus = "running" | "paused" | "killed" | "restarting" | "failed";
 
-export interface Supervision {
+export interface SupervisionHooks {
   /** Called before each start. */
-  readonly launch: () => Launch;
+  readonly launch: () => LaunchOptions;
   /** Called after an unexpected exit. Returns the milliseconds until the restart. With `undefined`, or without this hook, the process stays down. */
   readonly exited?: (exit: Exit) => number | undefined;
   /** Called after each change of status or pid. */
@@ -58,7 +58,7 @@ export class SupervisedProcess {
   /** True if `start` was called while the stopped process had not exited yet. */
   #isStartPending = false;
 
-  constructor(private readonly supervision: Supervision) {}
+  constructor(private readonly supervision: SupervisionHooks) {}
 
   /** `undefined` once the process is gone. */
   get pid(): number | undefined {
@@ -81,7 +81,7 @@ export class SupervisedProcess {
     this.#ended = new Promise((resolve) => {
       child.once("close", (code, signal) => {
         resolve();
-        this.#exited({ code, how: failure ?? signal ?? `exit code ${code}` });
+        this.#exited({ code, reason: failure ?? signal ?? `exit code ${code}` });
       });
     });
     this.#setStatus("running");
@@ -172,7 +172,7 @@ export class SupervisedProcess {
 }
 
 /* eslint-disable quorate/no-blocking-calls -- only commands and tests give a file as the output */
-function spawnChild({ command, env, output, isDetached = false, isBackground, guard }: Launch): ChildProcess {
+function spawnChild({ command, env, output, isDetached = false, isBackground, guard }: LaunchOptions): ChildProcess {
   const shell = guard === undefined ? [] : ["/bin/sh", "-c", GUARD_SCRIPT, "sh", guard.signal, guard.directory ?? ""];
   const [program = "", ...args] = [...shell, ...command];
   const log = typeof output === "string" ? openSync(output, "a") : "pipe";

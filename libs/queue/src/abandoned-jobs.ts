@@ -20,7 +20,7 @@ export interface SearchedIds {
 }
 
 /** Yields the keys in `jobs` that are neither ready nor taken, without their values, in the order of their ids. */
-export function abandonedJobs(
+export function findAbandonedJobs(
   { from = "", to, hasNested }: SearchedIds,
   layout: QueueLayout,
   read: ReadRanges,

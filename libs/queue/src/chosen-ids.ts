@@ -10,7 +10,7 @@ export function escapedId(chosenId: string): string {
 }
 
 /** Returns whether an id has the form of the generated part that precedes a chosen id. */
-export function isMadePart(id: string): boolean {
+export function isGeneratedId(id: string): boolean {
   return GENERATED_ID_PREFIX.exec(`${id}~`)?.[0].length === id.length + 1;
 }
 

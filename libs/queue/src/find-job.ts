@@ -1,6 +1,6 @@
 // Finds the keys of a job by the id that the application knows.
 import { successorOf } from "@quorate/base";
-import { chosenPartOf, escapedId, isMadePart } from "./chosen-ids";
+import { chosenPartOf, escapedId, isGeneratedId } from "./chosen-ids";
 import { JOB_PARTS, type JobKeys } from "./job-keys";
 import { stateOf } from "./job-record";
 import { delaysWrittenWith, isOfUnnamedJob, isWithoutValue, jobsAddedWith } from "./migrations/old-keys";
@@ -48,7 +48,7 @@ export class JobFinder {
     const { layout, store } = this;
     const parts = ["jobs", "dead"] as const;
     const ranges = parts.map((part) => layout.between(part, `${generatedId}~`, `${generatedId}\x7f`));
-    const { found: results } = await store.read(ranges.map((range) => ({ ...range, limit: 1, keysOnly: true })));
+    const { results } = await store.read(ranges.map((range) => ({ ...range, limit: 1, keysOnly: true })));
     const [key] = results.flatMap(({ keyValues }) => keyValues);
     return key && (layout.idOf("jobs", key) ?? layout.idOf("dead", key));
   }
@@ -63,7 +63,7 @@ export class JobFinder {
       tx.get(layout.of("ids", id)),
     ]);
     if ((job ?? dead) !== undefined) return id;
-    const byGeneratedId = isMadePart(id) && name === undefined ? await this.#findByGeneratedId(id) : undefined;
+    const byGeneratedId = isGeneratedId(id) && name === undefined ? await this.#findByGeneratedId(id) : undefined;
     if (byGeneratedId !== undefined) return byGeneratedId;
     const hasId = (storedId: string): boolean => chosenPartOf(storedId) === escapedId(id);
     if (choice === "newest") {
@@ -74,7 +74,7 @@ export class JobFinder {
       if (matchingId !== undefined) return matchingId;
     }
     for (let remainingRange = layout.all("dead"); ;) {
-      const { found: results } = await store.read([{ ...remainingRange, limit: DEAD_PAGE_KEYS, keysOnly: true }]);
+      const { results } = await store.read([{ ...remainingRange, limit: DEAD_PAGE_KEYS, keysOnly: true }]);
       const { keyValues } = results[0]!;
       const storedId = keyValues.map((key) => layout.idOf("dead", key)!).find(hasId);
       if (storedId !== undefined || keyValues.length < DEAD_PAGE_KEYS) return storedId;

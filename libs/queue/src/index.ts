@@ -1,4 +1,4 @@
-export { abandonedJobs } from "./abandoned-jobs";
+export { findAbandonedJobs } from "./abandoned-jobs";
 export { escapedId, toPublicId, withChosenId } from "./chosen-ids";
 export type { StoredJobKeys } from "./find-job";
 export { JobChanges, type ChangeDependencies } from "./job-changes";
@@ -6,7 +6,7 @@ export {
   countAttempts,
   parseCause,
   parseExcused,
-  isCopied,
+  hasPayloadCopy,
   JOB_PARTS,
   type Cause,
   type Excused,
@@ -17,6 +17,6 @@ export { JOB_STATES, toJobRecord, type JobRecord, type JobState } from "./job-re
 export { jsonQueueStore } from "./json-store";
 export { encodeCursor, cursorProblem } from "./page-cursor";
 export { estimatePayloadBytes } from "./payload-size";
-export { PAUSE_LIMIT_TEXT, QueueJobs, type QueueSummary } from "./queue-jobs";
-export { PARTS, PAUSE_SUFFIX, QueueLayout, timeText, type Part } from "./queue-layout";
+export { PAUSE_CAVEAT_TEXT, QueueJobs, type QueueSummary } from "./queue-jobs";
+export { PARTS, PAUSE_SUFFIX, QueueLayout, formatDueTime, type Part } from "./queue-layout";
 export type { Found, JobTransaction, QueueStore, Read, StoredKey } from "./queue-store";

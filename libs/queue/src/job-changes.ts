@@ -1,9 +1,9 @@
 import { toPublicId } from "./chosen-ids";
 import type { StoredJobKeys } from "./find-job";
-import { parseCause, parseExcused, isCopied, JOB_PARTS } from "./job-keys";
+import { parseCause, parseExcused, hasPayloadCopy, JOB_PARTS } from "./job-keys";
 import { stateOf } from "./job-record";
 import { isWithoutValue } from "./migrations/old-keys";
-import { timeText, type QueueLayout } from "./queue-layout";
+import { formatDueTime, type QueueLayout } from "./queue-layout";
 import type { JobTransaction, StoredKey } from "./queue-store";
 
 export interface ChangeDependencies {
@@ -48,7 +48,7 @@ export class JobChanges {
     if (!["waiting", "delayed"].includes(stateOf(job))) return false;
     const { ready, taken, delayed } = job;
     deleteAll(tx, [ready, taken, delayed]);
-    this.letWait(tx, job.id, delayMs, (ready ?? delayed)?.text ?? "");
+    this.enqueue(tx, job.id, delayMs, (ready ?? delayed)?.text ?? "");
     return true;
   }
 
@@ -59,10 +59,10 @@ export class JobChanges {
     // The key in `names` keeps pointing to a newer job with the same id.
     if (name !== undefined && !(await this.leadsToLiveJob(tx, await tx.get(name)))) tx.put(name, id);
     deleteAll(tx, [dead, causes, excused]);
-    if (!isCopied(job)) tx.put(this.layout.of("jobs", id), dead.value);
+    if (!hasPayloadCopy(job)) tx.put(this.layout.of("jobs", id), dead.value);
     const stored = parseCause(dead, causes)?.traceparent;
     const traceparent = typeof stored === "string" ? stored : this.dependencies.traceparent?.();
-    if ((ready ?? taken) === undefined) this.letWait(tx, id, 0, traceparent ?? "");
+    if ((ready ?? taken) === undefined) this.enqueue(tx, id, 0, traceparent ?? "");
     return true;
   }
 
@@ -76,10 +76,10 @@ export class JobChanges {
    *
    * @param readyValue The value of its key in `ready`.
    */
-  letWait(tx: JobTransaction, id: string, delayMs: number, readyValue: string): void {
+  enqueue(tx: JobTransaction, id: string, delayMs: number, readyValue: string): void {
     const { layout } = this;
     if (delayMs <= 0) return tx.put(layout.of("ready", id), readyValue);
-    const time = timeText(this.dependencies.wallClock() + delayMs);
+    const time = formatDueTime(this.dependencies.wallClock() + delayMs);
     tx.put(layout.of("taken", id), time);
     tx.put(layout.delayedUntil(time, id), readyValue);
   }

@@ -37,7 +37,7 @@ export interface Excused {
 }
 
 /** Returns whether a job is between the two transactions that move a large payload. Another producer may also have used a dead job's key again. */
-export function isCopied({ jobs, dead }: JobKeys): boolean {
+export function hasPayloadCopy({ jobs, dead }: JobKeys): boolean {
   if (jobs === undefined || jobs.value.length !== dead?.value.length) return false;
   return jobs.value.every((byte, index) => byte === dead.value[index]);
 }

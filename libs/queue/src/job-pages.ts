@@ -1,6 +1,6 @@
 // Lists the jobs that are in one state. A page first finds the ids of its jobs, and then reads these jobs at the same revision.
 import { successorOf } from "@quorate/base";
-import { abandonedJobs } from "./abandoned-jobs";
+import { findAbandonedJobs } from "./abandoned-jobs";
 import { toJobRecord, type JobRecord, type JobState } from "./job-record";
 import { encodeCursor, cursorProblem, cursorPosition } from "./page-cursor";
 import { estimatePayloadBytes } from "./payload-size";
@@ -82,7 +82,7 @@ export async function readPage(
 function atOneRevision(store: QueueStore): ReadRanges {
   let pinnedRevision: number | undefined;
   return async (reads) => {
-    const { found: results, revision } = await store.read(reads, pinnedRevision);
+    const { results, revision } = await store.read(reads, pinnedRevision);
     pinnedRevision ??= revision;
     return results;
   };
@@ -119,7 +119,7 @@ async function findWaiting(...[from, count, layout, read]: Parameters<FindEntrie
   const entries = ready!.keyValues.map((key) => ({ id: layout.idOf("ready", key)! }));
   const ids = { from, to: entries[count - 1]?.id, hasNested: layout.nestedCountOf(nested!) > 0 };
   let abandoned = 0;
-  for await (const jobs of abandonedJobs(ids, layout, read)) {
+  for await (const jobs of findAbandonedJobs(ids, layout, read)) {
     for (const job of jobs) entries.push({ id: layout.idOf("jobs", job)! });
     abandoned += jobs.length;
     if (abandoned >= count) break;

@@ -34,7 +34,7 @@ export function jsonQueueStore(send: SendTxn): QueueStore {
         keyValues: kvs.map(storedKeyFromJson),
         count: Number(count),
       }));
-      return { found: results, revision: Number(header.revision) };
+      return { results, revision: Number(header.revision) };
     },
     async transact(run) {
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
@@ -95,7 +95,7 @@ class JsonTransaction implements JobTransaction {
       this.#revision = result.then(({ revision }) => revision);
       this.#revision.catch(() => undefined); // this call reports the failure
     }
-    return (await result).found[0]!.keyValues[0];
+    return (await result).results[0]!.keyValues[0];
   }
 }
 

@@ -6,7 +6,7 @@ import { encodeUtf8, type QueueLayout } from "./queue-layout";
 import type { JobTransaction, QueueStore, StoredKey } from "./queue-store";
 
 /** The caveat that is shown to an operator for a paused queue. */
-export const PAUSE_LIMIT_TEXT =
+export const PAUSE_CAVEAT_TEXT =
   "Workers of Quorate 0.4.0, and programs whose take doesn't check for a pause, still take jobs.";
 
 /** The jobs of a queue by their state, at one revision. */
@@ -33,7 +33,7 @@ export class QueueJobs {
     const pause = { start: encodeUtf8(layout.pauseKey) };
     const ranges = [layout.all("jobs"), layout.all("taken"), layout.delays, layout.all("dead"), pause];
     const counts = ranges.map((range) => ({ ...range, countOnly: true }));
-    const { found: results } = await this.store.read([...counts, layout.nested]);
+    const { results } = await this.store.read([...counts, layout.nested]);
     const [jobs = 0, taken = 0, delayed = 0, dead = 0, pauses = 0] = results.map(({ count }) => count);
     const running = Math.max(0, taken - delayed);
     const waiting = Math.max(0, jobs - layout.nestedCountOf(results.at(-1)!) - running - delayed);

@@ -122,7 +122,7 @@ export class QueueLayout {
   }
 }
 
-export function timeText(ms: number): string {
+export function formatDueTime(ms: number): string {
   return `${Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER)}`.padStart(TIME_DIGITS, "0");
 }
 

@@ -51,7 +51,7 @@ export interface QueueStore {
   read(
     reads: readonly Read[],
     revision?: number,
-  ): Promise<{ readonly found: readonly Found[]; readonly revision: number }>;
+  ): Promise<{ readonly results: readonly Found[]; readonly revision: number }>;
   /** Runs a transaction, and calls `run` again after each conflict. */
   transact<T>(run: (tx: JobTransaction) => Promise<T>): Promise<T>;
   /** Returns whether a transaction was refused for the size of its request. */

@@ -9,7 +9,7 @@ import { neededVoters } from "./majority";
  * @param voters The number of all voters, including those that are down.
  * @param witness `isHalfUp` is true if a half has claimed the witness, and is up. That half needs no other voter.
  */
-export function spareVotersOverLinks<Voter>(
+export function faultToleranceOverLinks<Voter>(
   up: readonly Voter[],
   voters: number,
   canTalk: (one: Voter, other: Voter) => boolean,

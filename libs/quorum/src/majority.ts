@@ -28,6 +28,6 @@ export function includesMajority<Voter>(
 }
 
 /** Returns how many of the voters that are `up` may fail before the majority is lost. If it is lost already, the result is minus the number of missing voters. */
-export function spareVoters(up: number, voters: number): number {
+export function toleratedFailures(up: number, voters: number): number {
   return up - majorityOf(voters);
 }

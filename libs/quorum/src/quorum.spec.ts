@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { isVoter, membersOf, roleIn, votersOf, type Configuration as ConfigurationOf } from "./configuration";
-import { includesMajority, spareVoters } from "./majority";
+import { includesMajority, toleratedFailures } from "./majority";
 import { isQuorum, quorumValue, voteResult } from "./quorum";
 
 type MemberId = bigint;
@@ -79,8 +79,8 @@ describe("quorums", () => {
   });
 
   it("one to seven voters survive the loss of less than half, and no voters have no majority", () => {
-    expect([1, 2, 3, 4, 5, 6, 7].map((voters) => spareVoters(voters, voters))).toEqual([0, 0, 1, 1, 2, 2, 3]);
-    expect(spareVoters(1, 5)).toBe(-2);
+    expect([1, 2, 3, 4, 5, 6, 7].map((voters) => toleratedFailures(voters, voters))).toEqual([0, 0, 1, 1, 2, 2, 3]);
+    expect(toleratedFailures(1, 5)).toBe(-2);
     expect(includesMajority(members.slice(0, 4), (member) => member <= 2n)).toBe(false);
     expect(includesMajority(members.slice(0, 4), (member) => member <= 3n)).toBe(true);
     expect(includesMajority([], () => true)).toBe(false);

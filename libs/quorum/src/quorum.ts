@@ -62,7 +62,7 @@ export function couldBeQuorum<Id>(configuration: VoterSets<Id>, counts: (member:
 }
 
 /** Whether every quorum of each voter set contains a member that `counts` selects, whichever half may claim the set's witness object. */
-export function meetsEveryQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
+export function intersectsEveryQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
   const isOther = (member: Id): boolean => !counts(member);
   const intersects = (voters: readonly Id[], witnessKey: string | undefined): boolean =>
     voters.length === 0 || !couldBeQuorumOfSet(voters, witnessKey, isOther);

@@ -9,7 +9,7 @@ function applier(): Applier {
 
 /** Returns the first index of the next hand-over. */
 function next(of: Applier): number | undefined {
-  const effect = of.take();
+  const effect = of.takeApplyEffect();
   return effect?.kind === "apply" ? effect.entries[0]!.index : undefined;
 }
 
@@ -22,13 +22,13 @@ function busy(): Applier {
 describe("Applier", () => {
   it("hands entries over again only after a pause, and then limits them as before", () => {
     const one = busy();
-    one.proceed();
+    one.unpause();
     one.pause();
     expect([next(one), next(one), next(one)]).toEqual([3, 4, 5]);
-    one.proceed();
+    one.unpause();
     expect([next(one), next(one), next(one)]).toEqual([1, 2, undefined]);
-    one.proceed();
-    one.report(logIndex(1));
+    one.unpause();
+    one.reportApplied(logIndex(1));
     expect(next(one)).toBe(3);
   });
 
@@ -40,15 +40,15 @@ describe("Applier", () => {
     expect([next(one), next(one), next(one)]).toEqual([2, 3, undefined]);
     one.suspend();
     one.resume(logIndex(3));
-    one.report(logIndex(3));
+    one.reportApplied(logIndex(3));
     expect(next(one)).toBe(4);
   });
 
   it("stops if the state goes back, or beyond what was handed over", () => {
     const one = busy();
-    expect(() => one.report(logIndex(3))).toThrow("only entries that were handed over");
-    one.report(logIndex(2));
-    expect(() => one.report(logIndex(1))).toThrow("never moves back");
+    expect(() => one.reportApplied(logIndex(3))).toThrow("only entries that were handed over");
+    one.reportApplied(logIndex(2));
+    expect(() => one.reportApplied(logIndex(1))).toThrow("never moves back");
     expect(() => one.resume(logIndex(1))).toThrow("does not take the state back");
   });
 });

@@ -39,7 +39,7 @@ export class Applier {
   }
 
   /** Returns the `apply` effect of this turn, if there are entries to apply and not too many are outstanding. */
-  take(): RaftEffect | undefined {
+  takeApplyEffect(): RaftEffect | undefined {
     if (!this.#isStateIntact) return undefined;
     const to = Math.min(this.#log.settledCommit, this.#log.durable) as LogIndex;
     if (this.#dispatched >= to) return undefined;
@@ -67,7 +67,7 @@ export class Applier {
   }
 
   /** Hands everything after `applied` over again, this time to be applied. */
-  proceed(): void {
+  unpause(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
     this.#dispatched = this.#applied;
@@ -75,7 +75,7 @@ export class Applier {
 
   /** Stops handing over entries, because the log now starts after a snapshot that will replace the state. */
   suspend(): void {
-    this.proceed();
+    this.unpause();
     this.#isStateIntact = false;
   }
 
@@ -93,7 +93,7 @@ export class Applier {
   }
 
   /** Records that the state machine has applied everything up to `index`. */
-  report(index: LogIndex): void {
+  reportApplied(index: LogIndex): void {
     invariant(index <= this.#dispatched, "only entries that were handed over are applied", {
       index,
       handed: this.#dispatched,

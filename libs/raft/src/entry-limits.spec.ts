@@ -1,4 +1,4 @@
-import { around } from "@quorate/testing";
+import { boundaryValues } from "@quorate/testing";
 import { RAFT_DEFAULTS } from "./options";
 import { LoneMember } from "../testing/lone-member";
 import type { Entry } from "./types";
@@ -29,7 +29,7 @@ const sizesOf = (entries: readonly Entry[]): number[] => entries.map(({ data }) 
 // Every size from just below the limit on. The range covers the fixed overhead of an entry.
 const sweep = (limit: number): number[] => [
   ...Array.from({ length: 8 }, (_, at) => limit - SMALL * (8 - at)),
-  ...around(limit),
+  ...boundaryValues(limit),
   2 * limit,
 ];
 
@@ -58,7 +58,7 @@ describe("entries around the limits in bytes", () => {
     leader.acknowledge(2, 4);
     const applied: Entry[] = [];
     for (let turn = 0; turn < sizes.length && applied.length < sizes.length; turn += 1) {
-      for (const { entries } of leader.did("apply")) {
+      for (const { entries } of leader.effectsOfKind("apply")) {
         const total = sizesOf(entries).reduce((sum, size) => sum + size, 0);
         expect(entries.length === 1 || total <= RAFT_DEFAULTS.applyBytesMax).toBe(true);
         applied.push(...entries);

@@ -1,5 +1,5 @@
 export {
-  ADDING,
+  ADD_CHANGE_BY_ROLE,
   changeConfiguration,
   isJoint,
   type ChangeResult,

@@ -5,7 +5,7 @@ import type {
   EntryId,
   LogIndex,
   MemberId,
-  ObjectState,
+  WitnessObjectState,
   StateView,
   Term,
 } from "./types";
@@ -104,7 +104,7 @@ export type RaftInput =
   | {
       readonly kind: "witness-answered";
       readonly object: string;
-      readonly state: ObjectState;
+      readonly state: WitnessObjectState;
       /** How many ticks a leader needs for a claim, judged by the store's latency. Other members wait that long before they claim. If it is missing, the last value stays. */
       readonly headStartTicks?: number;
     }

@@ -7,7 +7,7 @@ interface QueuedMessage {
   /** The member's term when the message was created. Once the term has changed, the message is dropped. */
   readonly term: Term;
   /** The message is sent once this write is durable. */
-  readonly after: number;
+  readonly afterWriteId: number;
 }
 
 /**
@@ -34,14 +34,14 @@ export class Outbox {
 
   /** Sends once the current term and vote are durable. That is at once, unless they have just changed. */
   send(to: MemberId, term: Term, message: Message): void {
-    this.#enqueue({ envelope: { to, message }, term, after: this.#persistence.hardStateId });
+    this.#enqueue({ envelope: { to, message }, term, afterWriteId: this.#persistence.hardStateId });
   }
 
   /** Sends a message that acknowledges the log up to `ackedIndex`, once that part of the log is durable too. */
   sendWhenDurable(to: MemberId, term: Term, message: Message, ackedIndex: LogIndex): void {
     const afterWriteId =
       ackedIndex > this.#persistence.durable ? this.#persistence.latestId : this.#persistence.hardStateId;
-    this.#enqueue({ envelope: { to, message }, term, after: afterWriteId });
+    this.#enqueue({ envelope: { to, message }, term, afterWriteId });
   }
 
   /** Returns the messages that may leave now, in the order in which they were created. */
@@ -51,7 +51,7 @@ export class Outbox {
       const stillWaiting: QueuedMessage[] = [];
       for (const waiting of this.#waiting) {
         if (waiting.term !== term) continue;
-        if (waiting.after <= this.#persistence.persistedId) envelopes.push(waiting.envelope);
+        if (waiting.afterWriteId <= this.#persistence.persistedId) envelopes.push(waiting.envelope);
         else stillWaiting.push(waiting);
       }
       this.#waiting = stillWaiting;
@@ -62,7 +62,7 @@ export class Outbox {
   }
 
   #enqueue(queued: QueuedMessage): void {
-    if (queued.after <= this.#persistence.persistedId) this.#ready.push(queued);
+    if (queued.afterWriteId <= this.#persistence.persistedId) this.#ready.push(queued);
     else this.#waiting.push(queued);
   }
 }

@@ -19,7 +19,7 @@ const paused = (readUpTo: number, changes = 0) =>
   ({ kind: "apply-paused", readUpTo: logIndex(readUpTo), changes }) as const;
 
 const handedOver = (lone: LoneMember): number[][] =>
-  lone.did("apply").map(({ entries }) => entries.map(({ index }) => index));
+  lone.effectsOfKind("apply").map(({ entries }) => entries.map(({ index }) => index));
 
 describe("a member that can't apply an entry", () => {
   it("still gets later entries to read, and gets all of them again after it resumes", () => {
@@ -64,11 +64,11 @@ describe("a member that can't apply an entry", () => {
     };
     expect(needsSnapshot()).toEqual([true]);
     offer(2, 1);
-    expect(lone.did("fetch-snapshot")).toEqual([]);
+    expect(lone.effectsOfKind("fetch-snapshot")).toEqual([]);
     offer(3, 2);
-    expect(lone.did("fetch-snapshot")).toHaveLength(1);
+    expect(lone.effectsOfKind("fetch-snapshot")).toHaveLength(1);
     lone.step({ kind: "snapshot-staged", transfer: 2 });
-    expect(lone.did("install-snapshot")).toHaveLength(1);
+    expect(lone.effectsOfKind("install-snapshot")).toHaveLength(1);
     lone.step({ kind: "snapshot-installed", index: logIndex(3) });
     expect(lone.status).toMatchObject({ applied: 3, isStateIntact: true, last: { index: 4 } });
     expect(needsSnapshot()).toEqual([false]);
@@ -91,10 +91,10 @@ describe("a member that can't apply an entry", () => {
     const { configuration } = lone.status;
     const snapshot = { term: term(1), index: logIndex(2), chain: log[1]!.chain, configuration };
     lone.receive(2, { kind: "install-snapshot", term: term(1), round: 1, transfer: 1, snapshot });
-    expect(lone.did("fetch-snapshot")).toHaveLength(1);
+    expect(lone.effectsOfKind("fetch-snapshot")).toHaveLength(1);
     lone.step({ kind: "apply-resumed" });
     lone.step({ kind: "applied", index: logIndex(3) }, { kind: "snapshot-staged", transfer: 1 });
-    expect(lone.did("discard-snapshot")).toHaveLength(1);
+    expect(lone.effectsOfKind("discard-snapshot")).toHaveLength(1);
     expect(lone.status).toMatchObject({ applied: 3, isStateIntact: true });
   });
 

@@ -3,7 +3,7 @@ import { Applier } from "./applier";
 import type { ChainHash } from "./chain-hash";
 import type { RaftEffect } from "./effect";
 import type { RaftInput } from "./input";
-import { lacks } from "./log/divergence";
+import { logLacksEntry } from "./log/divergence";
 import type { CommittedHint, Message } from "./message";
 import { checkOptions, type RaftOptions } from "./options";
 import { CandidateRole } from "./roles/candidate";
@@ -11,7 +11,7 @@ import { FollowerRole } from "./roles/follower";
 import { LeaderRole } from "./roles/leader";
 import { RaftMember } from "./member/member";
 import type { RoleBehaviour, Transitions } from "./roles/role-behaviour";
-import { respondToPreVote, respondToVote, isSticky } from "./roles/votes";
+import { respondToPreVote, respondToVote, isLeaderSticky } from "./roles/votes";
 import { IncomingSnapshot } from "./snapshot/incoming-snapshot";
 import { LogCompaction } from "./snapshot/log-compaction";
 import type { RaftStart } from "./start";
@@ -67,7 +67,7 @@ export class Raft {
     switch (input.kind) {
       case "tick":
         this.#member.log.retryFetches();
-        this.#member.contradiction.tick(this.#role.leader !== undefined);
+        this.#member.staleCandidateGuard.tick(this.#role.leader !== undefined);
         this.#member.leaderlessTicks = this.#role.leader === undefined ? this.#member.leaderlessTicks + 1 : 0;
         this.#member.witness.tick();
         this.#role.tick();
@@ -95,7 +95,7 @@ export class Raft {
         this.#incomingSnapshot.persisted();
         break;
       case "applied":
-        this.#applier.report(input.index);
+        this.#applier.reportApplied(input.index);
         this.#member.log.applied(input.index);
         if (input.configuration !== undefined) this.#reconfigure(input.configuration);
         break;
@@ -104,7 +104,7 @@ export class Raft {
         this.#member.readAhead = input;
         break;
       case "apply-resumed":
-        this.#applier.proceed();
+        this.#applier.unpause();
         this.#incomingSnapshot.withdrawRequest();
         this.#member.readAhead = undefined;
         break;
@@ -142,8 +142,8 @@ export class Raft {
         if (this.#member.witness.handleResponse(input.object, input.state)) this.#role.claimConfirmed();
         break;
       case "member-stops":
-        if (input.member === this.#member.id) this.#member.witness.stops();
-        this.#role.keeper?.stops(input.member);
+        if (input.member === this.#member.id) this.#member.witness.markStopping();
+        this.#role.witnessPolicy?.markStopping(input.member);
         break;
       case "unreachable":
         this.#role.unreachable(input.member);
@@ -164,7 +164,7 @@ export class Raft {
   takeEffects(): readonly RaftEffect[] {
     this.#role.flush();
     const effects = this.#member.takeEffects();
-    const apply = this.#applier.take();
+    const apply = this.#applier.takeApplyEffect();
     if (apply !== undefined) effects.push(apply);
     pushAll(effects, this.#member.log.takeFetches());
     this.#member.log.evict(this.#applier.applied);
@@ -181,8 +181,8 @@ export class Raft {
   }
 
   /** Whether the log certainly lacks this entry. */
-  lacks(entry: EntryId): boolean {
-    return lacks(this.#member.log, entry);
+  lacksEntry(entry: EntryId): boolean {
+    return logLacksEntry(this.#member.log, entry);
   }
 
   status(): RaftStatus {
@@ -207,7 +207,7 @@ export class Raft {
       pendingReads: this.#role.pendingReads,
       corruptAppends: this.#corruptAppends,
       peers: this.#role.peers,
-      witness: this.#role.keeper?.status,
+      witness: this.#role.witnessPolicy?.status,
     };
   }
 
@@ -240,7 +240,7 @@ export class Raft {
     const fromLeader = isFromLeader(message);
     if (fromLeader) this.#member.witness.leaderSeen();
     if (message.term > this.#member.term) {
-      if (message.kind === "vote" && !message.transfer && isSticky(this.#member, this.#role)) return;
+      if (message.kind === "vote" && !message.transfer && isLeaderSticky(this.#member, this.#role)) return;
       this.#follow(message.term, fromLeader ? from : undefined);
     } else if (fromLeader && (this.#role.role === "candidate" || this.#role.role === "pre-candidate")) {
       this.#follow(message.term, from);
@@ -300,7 +300,7 @@ export class Raft {
   #follow(term: Term, leader: MemberId | undefined): void {
     const { timer } = this.#member;
     if (term > this.#member.term) this.#member.enterTerm(term, undefined);
-    if (leader === undefined) timer.leaderGone();
+    if (leader === undefined) timer.onLeaderLost();
     else timer.onLeaderContact();
     this.#become(this.#newFollower(leader));
   }

@@ -23,7 +23,7 @@ describe.each([
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
       const cluster = new RandomCluster(seed, hasWitness);
       cluster.run(STEPS);
-      for (const { rule, details: facts } of cluster.checker.breaches)
+      for (const { rule, details: facts } of cluster.checker.violations)
         breaches.push({ rule, report: `seed ${seed}: ${facts}` });
       for (const name of occurrences) if (cluster.occurrences.countOf(name) > 0) runs.record(name);
     }

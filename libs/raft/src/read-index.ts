@@ -25,7 +25,7 @@ export interface PeerRead {
 
 /** Reads that are ready, or have failed, together. */
 export interface ReadBatch {
-  readonly own: readonly number[];
+  readonly local: readonly number[];
   readonly peers: readonly PeerRead[];
 }
 
@@ -48,17 +48,17 @@ export class ReadIndexQueue {
 
   get pending(): number {
     const inRound =
-      this.#round === undefined ? 0 : this.#round.reads.own.length + this.#round.reads.peers.length;
+      this.#round === undefined ? 0 : this.#round.reads.local.length + this.#round.reads.peers.length;
     return this.#localReads.length + this.#peerReads.length + inRound;
   }
 
   /** True if reads wait and no round is in progress. */
-  get waiting(): boolean {
+  get needsRound(): boolean {
     return this.#round === undefined && this.#localReads.length + this.#peerReads.length > 0;
   }
 
   /** @returns False if too many reads are pending. */
-  addOwn(id: number): boolean {
+  addLocal(id: number): boolean {
     if (this.pending >= this.#pendingMax) return false;
     this.#localReads.push(id);
     return true;
@@ -77,7 +77,7 @@ export class ReadIndexQueue {
    * @param index The current commit index.
    */
   begin(number: number, index: LogIndex): void {
-    this.#round = { number, index, reads: { own: this.#localReads, peers: this.#peerReads } };
+    this.#round = { number, index, reads: { local: this.#localReads, peers: this.#peerReads } };
     this.#localReads = [];
     this.#peerReads = [];
   }
@@ -92,11 +92,11 @@ export class ReadIndexQueue {
 
   /** Removes and returns all pending reads, because the leadership ended. */
   drain(): ReadBatch {
-    const local = [...(this.#round?.reads.own ?? []), ...this.#localReads];
+    const local = [...(this.#round?.reads.local ?? []), ...this.#localReads];
     const peers = [...(this.#round?.reads.peers ?? []), ...this.#peerReads];
     this.#round = undefined;
     this.#localReads = [];
     this.#peerReads = [];
-    return { own: local, peers };
+    return { local, peers };
   }
 }

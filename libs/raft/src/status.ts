@@ -1,6 +1,6 @@
 import type { Claims } from "@quorate/quorum";
 import type { Progress } from "./tracker/peer";
-import type { Configuration, EntryId, LogIndex, MemberId, ObjectState, Role, Term } from "./types";
+import type { Configuration, EntryId, LogIndex, MemberId, WitnessObjectState, Role, Term } from "./types";
 
 /** A copy of a member's status, for the shell and for tests. The core itself does not read it. */
 export interface RaftStatus {
@@ -38,7 +38,7 @@ export interface RaftStatus {
 
 export interface WitnessStatus {
   /** The state of the incoming voters' witness object, if they have one. */
-  readonly object: ObjectState["kind"] | undefined;
+  readonly object: WitnessObjectState["kind"] | undefined;
   /** The claims that count for this leader. */
   readonly claims: Claims<MemberId>;
   /** The members that have announced their stop. They may still seem active. The leader may be among them. */

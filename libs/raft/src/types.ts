@@ -45,7 +45,7 @@ export interface HardState {
 export type Configuration = ConfigurationOf<MemberId>;
 
 /** What the witness's store has said about an object. */
-export type ObjectState =
+export type WitnessObjectState =
   | { readonly kind: "open" }
   | { readonly kind: "claimed"; readonly half: readonly MemberId[] }
   | { readonly kind: "missing" }

@@ -139,13 +139,13 @@ export class LoneMember {
 
   /** Makes it the leader of the next term, with the votes of `voters`. */
   elect(...voters: readonly number[]): void {
-    this.stand(...voters);
+    this.becomeCandidate(...voters);
     for (const voter of voters)
       this.receive(voter, { kind: "vote-response", term: this.status.term, granted: true });
   }
 
   /** Makes it a candidate of the next term, with the pre-votes of `voters`. */
-  stand(...voters: readonly number[]): void {
+  becomeCandidate(...voters: readonly number[]): void {
     this.tickUntilCampaign();
     for (const voter of voters) {
       if (this.status.role !== "pre-candidate") return;
@@ -184,7 +184,7 @@ export class LoneMember {
   }
 
   /** Returns its effects of one kind since the last `clear`. */
-  did<Kind extends RaftEffect["kind"]>(kind: Kind): EffectOfKind<Kind>[] {
+  effectsOfKind<Kind extends RaftEffect["kind"]>(kind: Kind): EffectOfKind<Kind>[] {
     return this.#effects.filter((effect) => effect.kind === kind) as EffectOfKind<Kind>[];
   }
 
@@ -194,7 +194,7 @@ export class LoneMember {
   }
 
   get #envelopes(): Envelope[] {
-    return this.did("send").flatMap(({ envelopes }) => envelopes);
+    return this.effectsOfKind("send").flatMap(({ envelopes }) => envelopes);
   }
 
   #runEffects(): void {

@@ -21,7 +21,7 @@ export function isQuorum(
 /**
  * True if every quorum of `a` shares a member with every quorum of `b`. Tries all sets of members, so use few members.
  */
-export function quorumsMeet(a: Configuration, b: Configuration, claims?: Claims<MemberId>): boolean {
+export function quorumsIntersect(a: Configuration, b: Configuration, claims?: Claims<MemberId>): boolean {
   const all = [...new Set([...a.incoming, ...a.outgoing, ...b.incoming, ...b.outgoing])];
   for (let set = 0; set < 2 ** all.length; set += 1) {
     const inside = all.filter((_, bit) => (set >> bit) & 1);

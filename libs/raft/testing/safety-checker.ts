@@ -5,7 +5,7 @@ import type { RaftStatus } from "../src/status";
 import type { Configuration, Entry, LogIndex, MemberId, Term } from "../src/types";
 import { describeConfiguration, describeMessage, nameOf } from "./describe";
 import { isBackedBy } from "./backed-messages";
-import { isQuorum, quorumsMeet } from "./naive-quorum";
+import { isQuorum, quorumsIntersect } from "./naive-quorum";
 import type { SimulatedMember } from "./simulated-member";
 
 /** The properties of figure 3 of the Raft paper, and further rules of this implementation. */
@@ -35,7 +35,7 @@ interface Committed {
 
 /** Observes a whole cluster from outside and records every broken rule. */
 export class SafetyChecker {
-  readonly breaches: { readonly rule: Rule; readonly details: string }[] = [];
+  readonly violations: { readonly rule: Rule; readonly details: string }[] = [];
   readonly #leaders = new Map<Term, MemberId>();
   /** Each member's log in memory, rebuilt from its `persist` effects. */
   readonly #logs = new Map<MemberId, Entry[]>();
@@ -81,12 +81,12 @@ export class SafetyChecker {
 
   #committedUpTo(index: LogIndex): Entry[] {
     if (index > this.committedIndex)
-      this.breach("state machine safety", `a snapshot at ${index} is not committed`);
+      this.recordViolation("state machine safety", `a snapshot at ${index} is not committed`);
     return this.#committed.slice(0, index).map(({ entry }) => entry);
   }
 
-  breach(rule: Rule, details: string): void {
-    this.breaches.push({ rule, details });
+  recordViolation(rule: Rule, details: string): void {
+    this.violations.push({ rule, details });
   }
 
   /** Records that a member starts with the contents of its disk. */
@@ -114,7 +114,7 @@ export class SafetyChecker {
    *
    * @param effects All effects of one turn of `member`. `status` is its status after that turn.
    */
-  observed(
+  checkTurn(
     member: SimulatedMember,
     status: RaftStatus,
     effects: readonly RaftEffect[],
@@ -127,7 +127,7 @@ export class SafetyChecker {
       if (effect.kind === "persist") {
         const ledThroughout = status.role === "leader" && ledTerm === status.term;
         if (effect.truncateFrom !== undefined && ledThroughout) {
-          this.breach("leader append-only", `${nameOf(member.id)} truncates from ${effect.truncateFrom}`);
+          this.recordViolation("leader append-only", `${nameOf(member.id)} truncates from ${effect.truncateFrom}`);
         }
         if (effect.restart !== undefined && !effect.restart.keepsEntries)
           this.#logs.set(member.id, this.#committedUpTo(effect.restart.snapshot.index));
@@ -171,7 +171,7 @@ export class SafetyChecker {
       .slice(applied)
       .filter(({ type }) => type === "configuration");
     if (ahead.length > 1)
-      this.breach(
+      this.recordViolation(
         "candidates know the voters",
         `${nameOf(member)} is ${role}, ${ahead.length} changes behind`,
       );
@@ -182,25 +182,25 @@ export class SafetyChecker {
       hardState.term > term || (hardState.term === term && hardState.vote === member);
     const voters = members.filter(hasVotedFor).map(({ id }) => id);
     if (!isQuorum(configuration, voters, this.claims))
-      this.breach(
+      this.recordViolation(
         "election safety",
         `${nameOf(member)} leads term ${term} by ${voters.length} durable votes`,
       );
-    if (!quorumsMeet(configuration, this.#newest.configuration, this.claims)) {
-      this.breach(
+    if (!quorumsIntersect(configuration, this.#newest.configuration, this.claims)) {
+      this.recordViolation(
         "configurations overlap",
         `${nameOf(member)} is elected by ${describeConfiguration(configuration)}`,
       );
     }
     const other = this.#leaders.get(term);
     if (other !== undefined && other !== member) {
-      this.breach("election safety", `${nameOf(other)} and ${nameOf(member)} lead term ${term}`);
+      this.recordViolation("election safety", `${nameOf(other)} and ${nameOf(member)} lead term ${term}`);
     }
     this.#leaders.set(term, member);
     const log = this.logOf(member);
     this.#committed.forEach((committed, position) => {
       if (committed.term < term && log[position]?.chain !== committed.entry.chain) {
-        this.breach("leader completeness", `${nameOf(member)} leads term ${term} without entry ${position + 1}`);
+        this.recordViolation("leader completeness", `${nameOf(member)} leads term ${term} without entry ${position + 1}`);
       }
     });
   }
@@ -214,7 +214,7 @@ export class SafetyChecker {
         index += 1
       ) {
         if (log[index - 1]?.chain === this.#committed[index - 1]!.entry.chain)
-          this.breach("committed stays", `${nameOf(member)} truncates ${index}, which is committed`);
+          this.recordViolation("committed stays", `${nameOf(member)} truncates ${index}, which is committed`);
       }
       log.length = truncateFrom - 1;
     }
@@ -223,10 +223,10 @@ export class SafetyChecker {
       const id = `${entry.index}@${entry.term}`;
       const chain = this.#chains.get(id);
       if (chain !== undefined && chain !== entry.chain)
-        this.breach("log matching", `${id} at ${nameOf(member)}`);
+        this.recordViolation("log matching", `${id} at ${nameOf(member)}`);
       this.#chains.set(id, entry.chain);
       const data = Buffer.from(entry.data).toString();
-      if (this.#refused.has(data)) this.breach("refused is in no log", `${data} at ${nameOf(member)}`);
+      if (this.#refused.has(data)) this.recordViolation("refused is in no log", `${data} at ${nameOf(member)}`);
     }
   }
 
@@ -241,7 +241,7 @@ export class SafetyChecker {
     this.#committed.push({ entry, term });
     const holders = members.filter(({ disk }) => disk.hasEntry(index, entry.chain)).map(({ id }) => id);
     if (!isQuorum(configuration, holders, this.claims))
-      this.breach("committed is durable on a quorum", `${index}@${entry.term} is on ${holders.length} disks`);
+      this.recordViolation("committed is durable on a quorum", `${index}@${entry.term} is on ${holders.length} disks`);
   }
 
   /** A member that isn't the leader may only commit entries that a leader has committed, and must hold them. */
@@ -249,7 +249,7 @@ export class SafetyChecker {
     if (commit === this.#commits.get(member)) return;
     this.#commits.set(member, commit);
     if (commit > 0 && this.logOf(member)[commit - 1]?.chain !== this.#committed[commit - 1]?.entry.chain)
-      this.breach("state machine safety", `${nameOf(member)} commits another entry ${commit}`);
+      this.recordViolation("state machine safety", `${nameOf(member)} commits another entry ${commit}`);
   }
 
   /**
@@ -257,25 +257,25 @@ export class SafetyChecker {
    */
   #checkConfigurationChange(member: MemberId, { term, applied }: RaftStatus): void {
     if (!this.#committed.some(({ entry }) => entry.term === term)) {
-      this.breach("one change at a time", `${nameOf(member)} changes before a commit in term ${term}`);
+      this.recordViolation("one change at a time", `${nameOf(member)} changes before a commit in term ${term}`);
     }
     const pending = this.logOf(member).filter(
       ({ type, index }) => type === "configuration" && index > applied,
     );
     if (pending.length > 1) {
-      this.breach("one change at a time", `${nameOf(member)} has ${pending.length} at once in term ${term}`);
+      this.recordViolation("one change at a time", `${nameOf(member)} has ${pending.length} at once in term ${term}`);
     }
   }
 
   #checkApply(member: MemberId, entry: Entry): void {
     const expected = this.#applied.get(member)! + 1;
     if (entry.index !== expected) {
-      this.breach("state machine safety", `${nameOf(member)} applies ${entry.index}, not ${expected}`);
+      this.recordViolation("state machine safety", `${nameOf(member)} applies ${entry.index}, not ${expected}`);
     }
     this.#applied.set(member, entry.index);
     const chain = (this.#appliedChains[entry.index] ??= entry.chain);
     if (chain !== entry.chain) {
-      this.breach("state machine safety", `${nameOf(member)} applies another entry ${entry.index}`);
+      this.recordViolation("state machine safety", `${nameOf(member)} applies another entry ${entry.index}`);
     }
   }
 
@@ -283,7 +283,7 @@ export class SafetyChecker {
     const { id, disk } = member;
     const { message } = envelope;
     if (!isBackedBy(disk, id, envelope))
-      this.breach("revealed is durable", `${nameOf(id)} sends ${describeMessage(message)}`);
+      this.recordViolation("revealed is durable", `${nameOf(id)} sends ${describeMessage(message)}`);
     if (message.kind === "append" || message.kind === "heartbeat")
       this.#checkChangesSettled(member, message.commit, "tells");
     else if ((message.kind === "pre-vote" || message.kind === "pre-vote-response") && message.committed)
@@ -295,10 +295,10 @@ export class SafetyChecker {
    * safe, because other members know them for good.
    */
   #checkChangesSettled({ id, disk, raft }: SimulatedMember, upTo: LogIndex, action: string): void {
-    if (upTo <= disk.settled) return;
-    for (const { index, type } of this.logOf(id).slice(Math.max(disk.settled, raft.status().compacted), upTo))
+    if (upTo <= disk.durableCommit) return;
+    for (const { index, type } of this.logOf(id).slice(Math.max(disk.durableCommit, raft.status().compacted), upTo))
       if (type === "configuration")
-        this.breach(
+        this.recordViolation(
           "changes are settled",
           `${nameOf(id)} ${action} ${upTo}, but may forget the commit of ${index}`,
         );
@@ -307,6 +307,6 @@ export class SafetyChecker {
   #checkRead(id: number, index: LogIndex): void {
     const floor = this.#readFloors.get(id)!;
     if (index < floor)
-      this.breach("linearizable reads", `read ${id} at ${index}, but ${floor} was committed before`);
+      this.recordViolation("linearizable reads", `read ${id} at ${index}, but ${floor} was committed before`);
   }
 }

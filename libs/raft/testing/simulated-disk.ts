@@ -55,7 +55,7 @@ export class SimulatedDisk {
   }
 
   /** The index up to which a restarted member would know that entries are committed. */
-  get settled(): LogIndex {
+  get durableCommit(): LogIndex {
     return Math.max(this.#hardState.commit, this.#compacted.index) as LogIndex;
   }
 
@@ -90,7 +90,7 @@ export class SimulatedDisk {
   }
 
   /** True if the log has lost entries that it must get back before the member works normally. */
-  get isCut(): boolean {
+  get hasLostEntries(): boolean {
     return this.#lost.length > 0;
   }
 

@@ -72,7 +72,7 @@ export class SimulatedMember {
     this.#failsFrom = Math.min(this.#failsFrom, this.disk.applied + 1);
   }
 
-  cure(): void {
+  unblock(): void {
     this.#failsFrom = Infinity;
     if (!this.isBlocked) return;
     this.#changesRead = undefined;
@@ -104,7 +104,7 @@ export class SimulatedMember {
    *
    * @returns False if there was nothing to complete.
    */
-  reachDisk(counts: { readonly writes: number; readonly applies: number }): boolean {
+  completeUnreported(counts: { readonly writes: number; readonly applies: number }): boolean {
     const writes = this.writes.drain();
     const applies = this.applies.drain();
     for (const write of writes.slice(0, counts.writes)) this.disk.write(write);
@@ -237,7 +237,7 @@ export class SimulatedMember {
   }
 
   /** Closes all views, as a shell does with views that nobody reads. */
-  giveUpViews(): void {
+  closeAllViews(): void {
     const views = [...this.#views];
     this.#views.clear();
     this.step(...views.map(([to, transfer]) => ({ kind: "snapshot-closed", to, transfer }) as const));

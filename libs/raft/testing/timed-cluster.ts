@@ -27,7 +27,7 @@ export class TimedCluster {
   storeTicks = 0;
   /** What the shell says with each response. */
   headStartTicks: number | undefined;
-  isCut: (from: number, to: number) => boolean = () => false;
+  isPartitioned: (from: number, to: number) => boolean = () => false;
   #now = 0;
   readonly #scheduled: { readonly dueAt: number; readonly to: number; readonly input: () => RaftInput }[] = [];
 
@@ -82,7 +82,7 @@ export class TimedCluster {
    *
    * @returns True if it is committed at once.
    */
-  writes(number: number): boolean {
+  tryWrite(number: number): boolean {
     const { term, last } = this.status(number);
     this.step(number, { kind: "propose", id: 1, expectedTerm: term, data: utf8("write") });
     return this.status(number).commit > last.index;
@@ -115,7 +115,7 @@ export class TimedCluster {
     const { id, disk } = this.member(from);
     for (const { to, message } of effect.envelopes) {
       const input = { kind: "receive", from: id, incarnation: disk.incarnation, message } as const;
-      if (!this.isCut(from, Number(to)))
+      if (!this.isPartitioned(from, Number(to)))
         this.#scheduled.push({ dueAt: this.#now, to: Number(to), input: () => input });
     }
   }

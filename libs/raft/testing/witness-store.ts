@@ -1,6 +1,6 @@
 import type { RaftEffect } from "../src/effect";
 import type { RaftInput } from "../src/input";
-import type { MemberId, ObjectState } from "../src/types";
+import type { MemberId, WitnessObjectState } from "../src/types";
 
 export type WitnessRequest = Extract<RaftEffect, { kind: "ask-witness" }>;
 export type WitnessResponse = Extract<RaftInput, { kind: "witness-answered" }>;
@@ -26,7 +26,7 @@ export class WitnessStore {
       if (Number(other.slice(1)) < Number(witnessKey.slice(1))) this.objects.delete(other);
   }
 
-  stateOf(witnessKey: string): ObjectState {
+  stateOf(witnessKey: string): WitnessObjectState {
     if (!this.objects.has(witnessKey)) return { kind: "missing" };
     const half = this.claims.get(witnessKey);
     return half === undefined ? { kind: "open" } : { kind: "claimed", half };

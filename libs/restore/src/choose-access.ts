@@ -3,13 +3,13 @@ import {
   findSurroundingBackups,
   BackupCorruptError,
   BackupUnreadableError,
-  readEnd,
+  readLastOfChain,
   type BackupChain,
   type BackupRepository,
   type RestorePlan,
-  type RestoreWish,
+  type RestoreRequest,
 } from "@quorate/backup";
-import { NO_ACCESS, type Access } from "@quorate/state-machine";
+import { NO_AUTH_OR_QUOTAS, type AuthAndQuotas } from "@quorate/state-machine";
 import { readAccess } from "./read-access";
 
 /** The backup before a restore point, or the one after it. */
@@ -43,14 +43,14 @@ export class AccessChoiceError extends Error {
  */
 export async function chooseAccess(
   repository: BackupRepository,
-  request: RestoreWish,
+  request: RestoreRequest,
   plan: RestorePlan,
   usersFrom: AccessSide | undefined,
-): Promise<Access | undefined> {
+): Promise<AuthAndQuotas | undefined> {
   const sides = findSurroundingBackups(plan, request);
   if (sides === undefined) return undefined;
-  const read = (side: BackupChain): Promise<Access | undefined> =>
-    readAccess(readEnd(repository, side)).catch((error: unknown) => {
+  const read = (side: BackupChain): Promise<AuthAndQuotas | undefined> =>
+    readAccess(readLastOfChain(repository, side)).catch((error: unknown) => {
       const isLost = error instanceof BackupCorruptError || error instanceof BackupUnreadableError;
       // If the lost backup is part of the restored chain, rethrow, so that the caller looks for another chain.
       if (isLost && !plan.point.chain.includes(side.chain.at(-1)!)) return undefined;
@@ -58,7 +58,7 @@ export async function chooseAccess(
     });
   const accessBySide = { earlier: sides.earlier && (await read(sides.earlier)), later: await read(sides.later) };
   // A cluster that has no users has never had any, because each change of them is counted.
-  if (isDeepStrictEqual(accessBySide.earlier ?? NO_ACCESS, accessBySide.later)) return undefined;
+  if (isDeepStrictEqual(accessBySide.earlier ?? NO_AUTH_OR_QUOTAS, accessBySide.later)) return undefined;
   const chosen = usersFrom && accessBySide[usersFrom];
   if (chosen !== undefined) return chosen;
   const choices = (["earlier", "later"] as const).flatMap((side) => {

@@ -1,14 +1,14 @@
 export {
   loadPosition,
-  NO_ACCESS,
-  type Access,
+  NO_AUTH_OR_QUOTAS,
+  type AuthAndQuotas,
   RESTORED_REVISION_MAX,
   revisionAfterFailover,
 } from "@quorate/state-machine";
 export { AccessChoiceError, chooseAccess, type AccessSide } from "./choose-access";
 export { readAccess } from "./read-access";
-export { restoreState, type RestoreRequest } from "./restore-state";
+export { restoreState, type StateRestoreRequest } from "./restore-state";
 export { openState } from "./open-state";
 export { ScratchHistory } from "./scratch-history";
-export { scratchHash, scratchRange, type KeyLookup } from "./scratch-state";
+export { hashInScratchDirectory, rangeInScratchDirectory, type KeyLookup } from "./scratch-state";
 export { loadEngine } from "@quorate/storage-rocksdb";

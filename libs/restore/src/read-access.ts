@@ -1,9 +1,9 @@
-import { NO_ACCESS, withAccessRows, type Access } from "@quorate/state-machine";
+import { NO_AUTH_OR_QUOTAS, withAccessRows, type AuthAndQuotas } from "@quorate/state-machine";
 import { decodeSnapshotRows } from "@quorate/wire";
 
 /** Reads the users, roles and quotas of a backup. Only its beginning is read, since `meta` is the first column. */
-export async function readAccess(chunks: AsyncIterable<Uint8Array>): Promise<Access> {
-  let access = NO_ACCESS;
+export async function readAccess(chunks: AsyncIterable<Uint8Array>): Promise<AuthAndQuotas> {
+  let access = NO_AUTH_OR_QUOTAS;
   for await (const chunk of chunks)
     for (const rows of decodeSnapshotRows(chunk)) {
       if (rows.column !== "meta") return access;

@@ -8,7 +8,7 @@ import { putRequest } from "../../mvcc/testing/requests";
 import { fullRows, incrementRows } from "../../state-machine/testing/backup-rows";
 import { StateFixture } from "../../state-machine/testing/state-fixture";
 import { HashMismatchError, type RestoredBackup } from "./restore-state";
-import { scratchHash } from "./scratch-state";
+import { hashInScratchDirectory } from "./scratch-state";
 
 const scratchDirectory = mkdtempSync(join(tmpdir(), "quorate-scratch-spec-"));
 afterAll(() => rmSync(scratchDirectory, { recursive: true, force: true }));
@@ -52,7 +52,7 @@ describe("a trial restore", () => {
 
   it("returns the hash of the source and leaves no files", async () => {
     const expected = { hash, revision, compactRevision };
-    expect(await scratchHash({ scratchDirectory, backups: backups(increment), revision, expected })).toBe(
+    expect(await hashInScratchDirectory({ scratchDirectory, backups: backups(increment), revision, expected })).toBe(
       hash,
     );
     expect(readdirSync(scratchDirectory)).toEqual([]);
@@ -60,7 +60,7 @@ describe("a trial restore", () => {
 
   it("fails if the restored data differs", async () => {
     const expected = { hash: hash + 1, revision, compactRevision };
-    const restoring = scratchHash({ scratchDirectory, backups: backups(increment), revision, expected });
+    const restoring = hashInScratchDirectory({ scratchDirectory, backups: backups(increment), revision, expected });
     await expect(restoring).rejects.toBeInstanceOf(HashMismatchError);
     expect(readdirSync(scratchDirectory)).toEqual([]);
   });
@@ -76,20 +76,20 @@ describe("a trial restore", () => {
     const turns = jest.spyOn(timers, "setImmediate");
     // With a wrong hash, no later step follows that could yield too.
     const request = { revision: position.revision, expected: { ...position, hash: 0 } };
-    const restoring = scratchHash({ scratchDirectory, backups: [{ kind: "full", chunks }], ...request });
+    const restoring = hashInScratchDirectory({ scratchDirectory, backups: [{ kind: "full", chunks }], ...request });
     await expect(restoring).rejects.toBeInstanceOf(HashMismatchError);
     expect(turns.mock.calls.length).toBeGreaterThanOrEqual(6);
   });
 
   it("fails if changes are missing, at the beginning or at the end", async () => {
     const late = encodeSnapshotRows(incrementRows(source.view, missed));
-    await expect(scratchHash({ scratchDirectory, backups: backups(late), revision })).rejects.toMatchObject({
+    await expect(hashInScratchDirectory({ scratchDirectory, backups: backups(late), revision })).rejects.toMatchObject({
       code: "replay-mismatch",
     });
     const cut = encodeSnapshotRows(
       incrementRows(source.view, since).filter(({ column }) => column !== "event"),
     );
-    await expect(scratchHash({ scratchDirectory, backups: backups(cut), revision })).rejects.toMatchObject({
+    await expect(hashInScratchDirectory({ scratchDirectory, backups: backups(cut), revision })).rejects.toMatchObject({
       code: "restore",
     });
   });

@@ -2,7 +2,7 @@ import { setImmediate as yieldToOthers } from "node:timers/promises";
 import {
   RESTORED_REVISION_MAX,
   StateRestorer,
-  type Access,
+  type AuthAndQuotas,
   type AppliedPosition,
   type RestoreBootstrap,
 } from "@quorate/state-machine";
@@ -26,7 +26,7 @@ export interface ExpectedHash {
   readonly compactRevision: number;
 }
 
-export interface RestoreRequest {
+export interface StateRestoreRequest {
   /** The member's data directory. The state is written to `state/` in it. */
   readonly directory: string;
   /** The full backup comes first. */
@@ -35,7 +35,7 @@ export interface RestoreRequest {
   /** The hash to check the result against. It is compared only if it is of the requested revision. */
   readonly expected?: ExpectedHash | undefined;
   /** Default: the users, roles and quotas of the last backup. */
-  readonly access?: Access | undefined;
+  readonly access?: AuthAndQuotas | undefined;
   /** The new cluster that the state bootstraps. If it is missing, the state stays in its cluster. */
   readonly bootstrap?: RestoreBootstrap | undefined;
   /** Set if the thread has other work, which must not wait for more than a few milliseconds. */
@@ -86,7 +86,7 @@ const COMPACTION_WORK_PER_STEP = 4000;
  * @throws Also the errors of `chunks`. After any error except RevisionLimitError, delete `directory`.
  */
 export async function restoreState(
-  request: RestoreRequest,
+  request: StateRestoreRequest,
 ): Promise<{ readonly position: AppliedPosition; readonly hash: number }> {
   const { directory, revision, expected, bootstrap } = request;
   const bumpRevision = bootstrap?.bumpRevision ?? 0;
@@ -105,7 +105,7 @@ export async function restoreState(
 /** Gives the rows of all backups to a restorer. */
 export async function readBackups(
   restorer: StateRestorer,
-  { backups, progress }: Pick<RestoreRequest, "backups" | "progress">,
+  { backups, progress }: Pick<StateRestoreRequest, "backups" | "progress">,
 ): Promise<void> {
   let rows = 0;
   for (const { kind, chunks } of backups) {

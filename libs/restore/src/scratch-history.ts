@@ -17,7 +17,7 @@ import type { KeyLookup, ScratchHashRequest } from "./scratch-state";
 
 export interface EventBatch {
   /** The revision that the read has come to. */
-  readonly reached: number;
+  readonly reachedRevision: number;
   /** May be empty, so that the caller can show progress. */
   readonly events: readonly { readonly event: Event; readonly previous: KeyValue | undefined }[];
 }
@@ -29,7 +29,7 @@ const BATCH_LIMITS = { events: 1000, bytes: 4 * 1024 * 1024 };
 export class ScratchHistory implements AsyncDisposable {
   private constructor(
     private readonly view: ReadView,
-    private readonly owned: AsyncDisposableStack,
+    private readonly resources: AsyncDisposableStack,
   ) {}
 
   /** @throws As `restoreState`. */
@@ -56,7 +56,7 @@ export class ScratchHistory implements AsyncDisposable {
     let scanned = { events: 0, bytes: 0 };
     const batch = (): EventBatch => {
       const previous = previousKeyValues(this.view, matching, after as Revision);
-      return { reached, events: matching.map((event, index) => ({ event, previous: previous[index] })) };
+      return { reachedRevision: reached, events: matching.map((event, index) => ({ event, previous: previous[index] })) };
     };
     for (const event of readEvents(this.view, (after + 1) as Revision)) {
       reached = event.main;
@@ -72,6 +72,6 @@ export class ScratchHistory implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.owned.disposeAsync();
+    return this.resources.disposeAsync();
   }
 }

@@ -4,11 +4,11 @@ import { invariant } from "@quorate/base";
 import { rangeSlice, type KeyRange, type KeyValue } from "@quorate/mvcc";
 import { etcdserverpb } from "@quorate/protocol";
 import { decodeRangeRequest } from "@quorate/wire";
-import { restoreState, type RestoreRequest } from "./restore-state";
+import { restoreState, type StateRestoreRequest } from "./restore-state";
 import { openState } from "./open-state";
 
 export interface ScratchHashRequest extends Pick<
-  RestoreRequest,
+  StateRestoreRequest,
   "backups" | "revision" | "expected" | "progress"
 > {
   /** A directory with enough space for the state. A temporary directory is created in it. */
@@ -21,7 +21,7 @@ export interface ScratchHashRequest extends Pick<
  * @returns HashKV at `revision`, with the compact revision of `expected` if that has the same revision.
  * @throws As {@link restoreState}.
  */
-export async function scratchHash({ scratchDirectory, ...request }: ScratchHashRequest): Promise<number> {
+export async function hashInScratchDirectory({ scratchDirectory, ...request }: ScratchHashRequest): Promise<number> {
   await using scratch = await mkdtempDisposable(join(scratchDirectory, "quorate-scratch-"));
   const directory = scratch.path;
   const { hash } = await restoreState({ ...request, directory, sharesThread: true });
@@ -39,7 +39,7 @@ const PAGE = { rows: 100, bytes: 4 * 1024 * 1024 };
  * @param request Its `check` is called before the first page, and may throw.
  * @throws As {@link restoreState}.
  */
-export async function* scratchRange(
+export async function* rangeInScratchDirectory(
   {
     scratchDirectory,
     check,

@@ -1,5 +1,5 @@
 import { systemClock } from "@quorate/base";
-import { processMemory, requestRoom } from "@quorate/memory";
+import { processMemory, fragmentedRequestLimit } from "@quorate/memory";
 import { parseClusterName } from "@quorate/protocol";
 import type { Logger } from "@quorate/telemetry";
 import type { DirectLinkProvider, Transport } from "@quorate/transport";
@@ -9,7 +9,7 @@ import {
   connectWithRetry,
   type BrokerDeniedError,
   type BrokerSettings,
-  type PatientOptions,
+  type RetryingTransportOptions,
 } from "@quorate/transport-nats";
 import { brokerUserOptions, SERVICE_INBOX_TAG, type BrokerRole } from "@quorate/wire";
 import { withinCluster, type ClusterScope } from "./one-cluster/cluster-link";
@@ -25,8 +25,8 @@ export interface ServiceBrokerOptions extends BrokerSettings {
   readonly hasOwnBroker?: boolean;
 }
 
-export interface ServiceConnection extends Pick<
-  PatientOptions,
+export interface ServiceConnectionOptions extends Pick<
+  RetryingTransportOptions,
   "reconnectWaitMs" | "beforeMove" | "moveWithinMs" | "endsDeniedRequests"
 > {
   /** Name in the broker's monitoring: `kv-gateway`. */
@@ -62,7 +62,7 @@ export const OWN_BROKER_PINGS = new BrokerPings({}, systemClock);
  */
 export async function connectService(
   options: ServiceBrokerOptions,
-  { service, role, member, purpose, scope, ...connection }: ServiceConnection,
+  { service, role, member, purpose, scope, ...connection }: ServiceConnectionOptions,
   { logger, failed, directLink }: ServiceConnectionDependencies,
 ): Promise<Transport> {
   const { login, ...access } = brokerAccess(options);
@@ -76,7 +76,7 @@ export async function connectService(
       ...brokerUserOptions(parseClusterName(options.cluster), user),
       inboxTag: SERVICE_INBOX_TAG,
       onlyGivenServers: options.hasOwnBroker ?? false,
-      requestRoom: memory && requestRoom(memory.incomplete, memory),
+      requestMemoryBudget: memory && fragmentedRequestLimit(memory.incomplete, memory),
       ...connection,
       name,
     },

@@ -1,4 +1,4 @@
-export { connectService, OWN_BROKER_PINGS, type ServiceConnection } from "./connect-service";
+export { connectService, OWN_BROKER_PINGS, type ServiceConnectionOptions } from "./connect-service";
 export { DIRECT_SETTINGS } from "./direct/direct-settings";
 export { createMemberDirectLink, type DirectHosts } from "./direct/direct-way";
 export { ClusterBinding } from "./one-cluster/cluster-binding";

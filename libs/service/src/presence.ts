@@ -1,14 +1,14 @@
 import { randomBytes } from "node:crypto";
-import { EMPTY_BYTES, everyBeat, type Clock } from "@quorate/base";
+import { EMPTY_BYTES, setAlignedInterval, type Clock } from "@quorate/base";
 import { credentialExpiries } from "@quorate/credentials";
-import { PRESENCE_MS, type BackupRecency, type StatusReports } from "@quorate/inspection";
+import { PRESENCE_INTERVAL_MS, type BackupRecency, type StatusReports } from "@quorate/inspection";
 import { tryDecode } from "@quorate/protocol";
-import { contained } from "@quorate/telemetry";
+import { guardTelemetry } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import {
   decodeLeaderNotice,
   encodeFeedRequest,
-  encodeNodeQuestion,
+  encodeNodeQuery,
   type LeaderNotice,
   type Subjects,
 } from "@quorate/wire";
@@ -38,7 +38,7 @@ export function reportPresence(
   let lastDiscoveryAt = -Infinity;
 
   const sendPresence = (members: Iterable<LeaderNotice["sender"]>, hasStopped = false): void =>
-    contained("metrics", () => {
+    guardTelemetry("metrics", () => {
       if (transport.status === "closed") return;
       const json = JSON.stringify({
         ...service,
@@ -52,7 +52,7 @@ export function reportPresence(
       const isFanout = service.kind === "fan-out";
       const payload = isFanout
         ? encodeFeedRequest({ events: false, ownSubject: "", presence: { sender, json } })
-        : encodeNodeQuestion({ kind: "leave-note", note: { sender, kind: "presence", json } });
+        : encodeNodeQuery({ kind: "leave-note", note: { sender, kind: "presence", json } });
       for (const member of members)
         transport.publish(subjects.node(member, isFanout ? "feed" : "status"), payload);
     });
@@ -72,7 +72,7 @@ export function reportPresence(
     if (!lastSeenAt.has(member)) sendPresence([member]);
     lastSeenAt.set(member, clock.now());
   });
-  const timer = everyBeat(clock, PRESENCE_MS, heartbeat);
+  const timer = setAlignedInterval(clock, PRESENCE_INTERVAL_MS, heartbeat);
   heartbeat();
   return {
     [Symbol.dispose]: () => {

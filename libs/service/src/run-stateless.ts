@@ -1,5 +1,5 @@
 import { isDiskFull, messageOf, asError } from "@quorate/base";
-import { keepMemoryLimit, tuneV8 } from "@quorate/memory";
+import { enforceMemoryLimit, tuneV8 } from "@quorate/memory";
 import {
   toLoggerOptions,
   parseOptionsOrExit,
@@ -63,7 +63,7 @@ export function runStateless<Options extends StatelessOptions>(
   const { name, cluster } = options;
   const logger = startLog(toLoggerOptions(service, options));
   for (const text of variableWarnings(unknownVariables(process.env, parse.variables))) logger.warn(text);
-  keepMemoryLimit(options.memoryLimit, logger);
+  enforceMemoryLimit(options.memoryLimit, logger);
   tuneV8(options.memoryLimit);
   onUnexpectedError((error) => crash(logger, error));
   const stopRequested = new Promise<NodeJS.Signals>((resolve) => onStopSignals(logger, resolve));

@@ -9,7 +9,7 @@ function read(...log: readonly string[]): ApplyReports {
     const [memberId = "", attempt, positions = ""] = line.split(":");
     const failing = positions === "" ? [] : positions.replace("?", "").split(",").map(Number);
     const mayHaveApplied = positions.endsWith("?");
-    reports.take({ index: 7, memberId: BigInt(memberId), attempt: Number(attempt), failing, mayHaveApplied });
+    reports.add({ index: 7, memberId: BigInt(memberId), attempt: Number(attempt), failing, mayHaveApplied });
   }
   return reports;
 }

@@ -50,7 +50,7 @@ export class ApplyReports {
   }
 
   /** Adds the next report from the log. It must be about this entry. */
-  take(report: ApplyReport): void {
+  add(report: ApplyReport): void {
     const { memberId, attempt, failing } = report;
     if (memberId === OPERATOR) return this.#decide();
     if (!this.members.includes(memberId) || attempt <= this.lastAttempt(memberId)) return;

@@ -17,7 +17,7 @@ import type { StateColumn, StateBatch, StateView } from "./columns";
 const AUTH_ROW_KEY = utf8("auth");
 
 /** The users and roles. They are replicated state and changed only by commands. */
-export class Auth {
+export class AuthStore {
   #access: AccessControl;
   /** The encoded state, if it has changed in the current batch. */
   #pendingRow: Uint8Array | undefined;

@@ -110,7 +110,7 @@ function workOf(a: Request, b: Request, count: number): number {
     const name = `/${(at * 7919) % 10_007}`;
     return { from: `${name}/`, to: `${name}0`, key: `${name}/key`, id: lease(BigInt(at + 1)) };
   });
-  const state = new StateFixture({ earlyWritesAfter: 0 });
+  const state = new StateFixture({ bulkDeleteAfterKeys: 0 });
   const grants = targets.map(({ id }): Command => ({ kind: "lease-grant", request: { id, ttlSeconds: 9 } }));
   state.apply([state.entry(...grants, txn(...targets.map(({ key, id }) => put(key, "v", { lease: id }))))]);
   const entries = entriesOf(

@@ -57,7 +57,7 @@ class Run {
 
   constructor(private readonly cacheBytesMax: number) {
     const layout = { inlineBytesMax: 8, updatedInlineBytesMax: 4, linksValues: true };
-    this.#real = new StateFixture({ cacheBytesMax, layout, earlyWritesAfter: 10 });
+    this.#real = new StateFixture({ cacheBytesMax, layout, bulkDeleteAfterKeys: 10 });
   }
 
   take(next: Step): void {
@@ -153,7 +153,7 @@ class Run {
     // The gateway joins slices that have a limit.
     const isSliced = request.limit === 0 || request.sortTarget !== "key";
     expect(this.#slices(request, isSliced ? rows : Infinity)).toEqual({ kvs: kvs.map(shown), more, count });
-    this.#real.machine.cache.tidy();
+    this.#real.machine.cache.reclaim();
     if (this.cacheBytesMax > 0)
       expect(this.#real.machine.cache.bytes).toBeLessThanOrEqual(1.25 * this.cacheBytesMax);
     return outcome.response;

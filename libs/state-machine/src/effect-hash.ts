@@ -41,7 +41,7 @@ const FRAME_SCRATCH = new ScratchMemory();
  */
 export function chainEffects(before: number, effects: EntryEffects): number {
   const { outcomes } = effects;
-  const frame = FRAME_SCRATCH.take(HEADER_BYTES + outcomes.length);
+  const frame = FRAME_SCRATCH.allocate(HEADER_BYTES + outcomes.length);
   writeUint64(frame, 0, effects.index);
   writeUint64(frame, 8, effects.revision);
   writeUint64(frame, 16, effects.compactRevision + 1);

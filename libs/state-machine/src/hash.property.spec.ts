@@ -1,6 +1,6 @@
 import { compareBytes, crc32c, utf8 } from "@quorate/base";
 import * as fc from "fast-check";
-import { KeyValueHash, type Event, type HashRun, type Revision } from "@quorate/mvcc";
+import { KeyValueHash, type Event, type IncrementalHash, type Revision } from "@quorate/mvcc";
 import { commands as storeCommands, resolveRevisions } from "../../mvcc/testing/request-arbitraries";
 import { leaseCommands, resolveSequences } from "../testing/lease-arbitraries";
 import { NaiveState } from "../testing/naive-state";
@@ -132,13 +132,13 @@ describe("the hash of the whole store", () => {
   });
 });
 
-function begun(state: StateFixture, revision: number): HashRun {
+function begun(state: StateFixture, revision: number): IncrementalHash {
   const started = state.machine.hashKv(revision as Revision);
   if (!started.ok) throw new Error(`No hash: ${started.error.code}`);
   return started.run;
 }
 
-function finish(run: HashRun): number {
+function finish(run: IncrementalHash): number {
   for (;;) {
     const hash = run.step(3);
     if (hash !== undefined) return hash;

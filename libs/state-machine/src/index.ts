@@ -37,7 +37,7 @@ export * from "./quotas/quota";
 export { storedQuotas } from "./quotas/quota-rows";
 export { PAGE_QUOTAS_MAX } from "./quotas/quota-page";
 export type { RestoreBootstrap } from "./restoring/founding";
-export { NO_ACCESS, withAccessRows, type Access } from "./restoring/restored-access";
+export { NO_AUTH_OR_QUOTAS, withAccessRows, type AuthAndQuotas } from "./restoring/restored-access";
 export { RESTORED_LEASE_TTL_SECONDS } from "./restoring/restored-leases";
 export type { RestoredRows, RestoringStore } from "./restoring/restoring-store";
 export { FIRST_TERM, RestoreError, StateRestorer } from "./restoring/state-restorer";

@@ -3,7 +3,7 @@ import { decodeUtf8, utf8 } from "@quorate/base";
 import { NO_LEASE, type RangeRequest, type ReadView, type Revision } from "@quorate/mvcc";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { STATE_COLUMNS, type StateColumn } from "./columns";
-import { FRONT_MS, JobOffers, OFFER_MS, type JobRequest } from "./job-offers";
+import { RESCAN_INTERVAL_MS, JobOffers, OFFER_TTL_MS, type JobRequest } from "./job-offers";
 import { StateMachine } from "./state-machine";
 import type { Command } from "./types";
 
@@ -136,9 +136,9 @@ describe("the offers of jobs", () => {
   it("end after their time, however often their worker asks", () => {
     const bench = new OffersBench("ab");
     bench.ask("1");
-    bench.now = OFFER_MS - 1;
+    bench.now = OFFER_TTL_MS - 1;
     expect([bench.ask("1"), bench.ask("2")]).toEqual(["ab", "+"]);
-    bench.now = OFFER_MS;
+    bench.now = OFFER_TTL_MS;
     expect(bench.ask("2")).toBe("ab");
   });
 
@@ -148,7 +148,7 @@ describe("the offers of jobs", () => {
     bench.put("a");
     expect([bench.ask("2"), bench.ask("3", { fromFront: true })]).toEqual(["cd", "ae+"]);
     bench.put("b");
-    bench.now = FRONT_MS;
+    bench.now = RESCAN_INTERVAL_MS;
     expect(bench.ask("4")).toBe("bf+");
   });
 

@@ -18,9 +18,9 @@ import type { StateMachine } from "./state-machine";
 import type { ReadCommand, ReadOutcome } from "./types";
 
 /** How long an offer lasts. If a worker dies before it claims its offered jobs, they wait this long. Claims need less time, even in a busy cluster. */
-export const OFFER_MS = 2000;
+export const OFFER_TTL_MS = 2000;
 /** How often a search restarts at the front of its queue, where an older job may have become ready again. In between, a search continues where the last one stopped, so that its cost doesn't grow with the number of workers. */
-export const FRONT_MS = 100;
+export const RESCAN_INTERVAL_MS = 100;
 /** The memory limit of each table. Above it, the oldest entries are evicted. */
 const BYTES_MAX = { offers: 4 * 1024 * 1024, others: 512 * 1024 };
 /** The memory of an entry besides its name. */
@@ -59,7 +59,7 @@ interface Cursor {
 interface SearchResult {
   readonly jobs: KeyValue[];
   /** True if the search has skipped a job that is offered to another worker. */
-  readonly hasPassedOffer: boolean;
+  readonly hasSkippedOffered: boolean;
   readonly stoppedAt: Uint8Array;
 }
 
@@ -86,7 +86,7 @@ export class JobOffers {
   ): ReadOutcome | undefined {
     const { request, caller } = read;
     if (!isPlainPage(request) || isSpent(budget) || !store.mayReadAndWrite(caller, request)) return undefined;
-    for (const table of [this.#offers, this.#rounds, this.#cursors]) table.forgetUpTo(now);
+    for (const table of [this.#offers, this.#rounds, this.#cursors]) table.evict(now);
     // The name includes the whole range, because a cursor must lie in the one for which the caller's permission was checked.
     const queue = `${request.key.length} ${binaryString(request.key)}${binaryString(request.rangeEnd!)}`;
     const worker = `${queue} ${jobRequest.worker}`;
@@ -101,7 +101,7 @@ export class JobOffers {
       this.#search({ ...read, request: { ...request, key: from } }, jobRequest, store, budget);
     const cursor = jobRequest.fromFront ? undefined : this.#cursors.get(queue);
     let lastRescanAt = cursor?.lastRescanAt ?? -Infinity;
-    let result = now < lastRescanAt + FRONT_MS ? search(binaryStringToBytes(cursor!.key)) : undefined;
+    let result = now < lastRescanAt + RESCAN_INTERVAL_MS ? search(binaryStringToBytes(cursor!.key)) : undefined;
     if (result === undefined || (result.jobs.length < request.limit && !isSpent(budget))) {
       result = search(request.key);
       lastRescanAt = now;
@@ -111,7 +111,7 @@ export class JobOffers {
     return {
       ok: true,
       kind: "range",
-      response: { ...response, kvs: result.jobs, more: result.hasPassedOffer },
+      response: { ...response, kvs: result.jobs, more: result.hasSkippedOffered },
     };
   }
 
@@ -142,13 +142,13 @@ export class JobOffers {
       for (const job of outcome.response.kvs) {
         if (this.#isOffered(job)) hasSkippedOffered = true;
         else if (excludedValue.length === 0 || !equalBytes(job.value, excludedValue)) jobs.push(job);
-        if (jobs.length === limit) return { jobs, hasPassedOffer: hasSkippedOffered, stoppedAt: successorOf(job.key) };
+        if (jobs.length === limit) return { jobs, hasSkippedOffered, stoppedAt: successorOf(job.key) };
       }
       const last = outcome.response.kvs.at(-1);
       if (last !== undefined) from = successorOf(last.key);
       if (outcome.next === undefined) break;
     }
-    return { jobs, hasPassedOffer: hasSkippedOffered, stoppedAt: from };
+    return { jobs, hasSkippedOffered, stoppedAt: from };
   }
 
   #isOffered({ key, modRevision }: KeyValue): boolean {
@@ -189,7 +189,7 @@ class ExpiringMap<Value> {
   /** The entries, oldest first. */
   readonly #entries = new Map<
     string,
-    { readonly value: Value; readonly until: number; readonly bytes: number }
+    { readonly value: Value; readonly expiresAt: number; readonly bytes: number }
   >();
   #bytes = 0;
 
@@ -204,7 +204,7 @@ class ExpiringMap<Value> {
     const bytes = ENTRY_OVERHEAD_BYTES + name.length + valueBytes;
     this.delete(name);
     this.#bytes += bytes;
-    this.#entries.set(name, { value, until: now + OFFER_MS, bytes });
+    this.#entries.set(name, { value, expiresAt: now + OFFER_TTL_MS, bytes });
   }
 
   delete(name: string): void {
@@ -212,8 +212,8 @@ class ExpiringMap<Value> {
     this.#entries.delete(name);
   }
 
-  forgetUpTo(now: number): void {
-    for (const [name, { until }] of this.#entries) {
+  evict(now: number): void {
+    for (const [name, { expiresAt: until }] of this.#entries) {
       if (until > now && this.#bytes <= this.bytesMax) return;
       this.delete(name);
     }

@@ -52,7 +52,7 @@ const LATER: readonly (readonly [string, Command])[] = [
 
 /** Applies both commands in one batch, and describes the result. */
 function resultOf(earlyWritesAfter: number, format: number, commands: readonly Command[]): unknown {
-  const state = new StateFixture({ earlyWritesAfter });
+  const state = new StateFixture({ bulkDeleteAfterKeys: earlyWritesAfter });
   state.upgrade(format, LARGE_VALUE.length - 1);
   const attach = (key: string, value = key): RequestOp => put(key, value, { lease: ID });
   state.apply([
@@ -91,7 +91,7 @@ describe("a deletion of hundreds of keys", () => {
 
   it.each(touched)("gives the same result after changes of $names", ({ names }) => {
     const resultAfter = (earlyWritesAfter: number): unknown => {
-      const state = new StateFixture({ earlyWritesAfter });
+      const state = new StateFixture({ bulkDeleteAfterKeys: earlyWritesAfter });
       for (const key of keys) state.apply([state.entry(put(key, "old"))]);
       const { outcomes, events } = state.apply([
         state.entry(
@@ -121,7 +121,7 @@ describe("a deletion of thousands of keys", () => {
   describe.each([true, false])("whose rows are cached: %s", (isCached) => {
     it.each(ALL)("leaves the same rows, counts and ranges: %s", (_what, commands) => {
       const resultAfter = (earlyWritesAfter: number): string => {
-        const state = new StateFixture({ earlyWritesAfter });
+        const state = new StateFixture({ bulkDeleteAfterKeys: earlyWritesAfter });
         const puts = keys.map((key, at) => put(key, key, at % 100 === 0 ? {} : { lease: ID }));
         state.apply([state.entry({ kind: "lease-grant", request: { id: ID, ttlSeconds: 9 } }, txn(...puts))]);
         if (!isCached) state.restart();

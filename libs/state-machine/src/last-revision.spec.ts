@@ -1,7 +1,7 @@
 import type { Revision } from "@quorate/mvcc";
 import { deleteRequest, lease, putRequest, rangeRequest } from "../../mvcc/testing/requests";
 import { LAST_REVISION } from "./last-revision";
-import { UNFOUNDED } from "./membership/membership";
+import { EMPTY_MEMBERSHIP } from "./membership/membership";
 import { storeMembership } from "./membership/membership-row";
 import { storePosition } from "./meta-rows";
 import { StateFixture } from "../testing/state-fixture";
@@ -13,7 +13,7 @@ const put = (key: string): Command => ({ kind: "put", request: putRequest(key, "
 function nearTheEnd(clusterVersion: number): StateFixture {
   const state = new StateFixture();
   const batch = state.store.batch();
-  storeMembership(batch, { ...UNFOUNDED, founded: true, clusterVersion });
+  storeMembership(batch, { ...EMPTY_MEMBERSHIP, isBootstrapped: true, clusterVersion });
   storePosition(batch, { ...state.machine.position, revision: (LAST_REVISION - 1) as Revision });
   batch.write({ sync: false });
   state.restart();

@@ -17,7 +17,7 @@ const TAKES_REVISION: ReadonlySet<Command["kind"]> = new Set([
 ] as const);
 
 /** The error for a command that may need a revision when the last one is used up. */
-export function lastRevisionRefusal(
+export function checkRevisionExhausted(
   { kind }: Command,
   state: { readonly revision: Revision; readonly clusterVersion: number },
 ): LastRevisionError | undefined {

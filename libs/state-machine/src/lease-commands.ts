@@ -30,7 +30,7 @@ export function grantLease(
   if (request.ttlSeconds > LEASE_TTL_SECONDS_MAX)
     return { ok: false, error: { code: "lease-ttl-too-large" } };
   if (leases.has(id)) return { ok: false, error: { code: "lease-exists" } };
-  const error = quotas.takeLease(id, user);
+  const error = quotas.chargeLease(id, user);
   if (error !== undefined) return { ok: false, error };
   const ttlSeconds = Math.max(1, request.ttlSeconds);
   leases.grant(id, ttlSeconds, entry.index);
@@ -74,5 +74,5 @@ export function checkpointLeases(
 
 /** Deletes the attached keys in key order, all at one revision. Without keys no revision is used. */
 function deleteKeys({ session, leases }: LeaseStore, { id }: LeaseRecord): void {
-  for (const names of leases.beginEnd(id)) session.deleteKeys(names);
+  for (const names of leases.detachAllKeys(id)) session.deleteKeys(names);
 }

@@ -24,7 +24,7 @@ export class LeaseJournal {
   readonly #changes: { readonly id: LeaseId; readonly index: number }[] = [];
 
   /** @param completeAfter The index after which the journal has the changes of all entries. */
-  constructor(private knownAfter: number) {}
+  constructor(private completeAfter: number) {}
 
   /**
    * Records the lease changes of a batch.
@@ -34,12 +34,12 @@ export class LeaseJournal {
   add(changes: readonly LeaseChange[], index: number): void {
     for (const { id } of changes) this.#changes.push({ id, index });
     if (this.#changes.length <= 2 * RETAINED_CHANGES) return;
-    this.knownAfter = this.#changes.splice(0, this.#changes.length - RETAINED_CHANGES).at(-1)!.index;
+    this.completeAfter = this.#changes.splice(0, this.#changes.length - RETAINED_CHANGES).at(-1)!.index;
   }
 
   /** Returns the rows of {@link CHANGED_LEASES} for the entries after `index`; `undefined` if some of their changes are forgotten. */
   rowsAfter(index: number, view: StateView): ChangedLeases | undefined {
-    if (index < this.knownAfter) return undefined;
+    if (index < this.completeAfter) return undefined;
     const laterChanges = this.#changes.slice(this.#changes.findLastIndex((change) => change.index <= index) + 1);
     const keys = [...new Set(laterChanges.map(({ id }) => id))].map(recordKey);
     // A copy, because a store may reuse the memory of its response.

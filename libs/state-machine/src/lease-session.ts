@@ -71,7 +71,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
    *
    * @returns The attached keys as binary strings, ascending. The caller must delete each page before it takes the next, and then call `end`.
    */
-  *beginEnd(id: LeaseId): Generator<readonly string[], void, void> {
+  *detachAllKeys(id: LeaseId): Generator<readonly string[], void, void> {
     const attachmentChanges = this.#attachments.get(id);
     this.#attachments.delete(id);
     this.#ending = id;
@@ -107,7 +107,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     this.#changes.push({ kind: "checkpointed", id, sequence, remainingSeconds });
   }
 
-  moved(key: Uint8Array, from: LeaseId, to: LeaseId): void {
+  onLeaseChange(key: Uint8Array, from: LeaseId, to: LeaseId): void {
     const bytes = ATTACHMENT_BYTES + key.length;
     if (from !== NO_LEASE && from === this.#ending) {
       this.#growth -= bytes;

@@ -1,4 +1,4 @@
-import { binaryString, ByteArena, OWN_MEMORY, pushAll } from "@quorate/base";
+import { binaryString, ByteArena, UNPOOLED_ALLOCATOR, pushAll } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import { keyFromBinaryString, readNamed, type NamedRows } from "@quorate/mvcc";
 import { ALL_RECORDS, attachmentRange, idOfRecordKey, decodeRecord } from "./lease-rows";
@@ -26,7 +26,7 @@ export function storedLeaseKeys(view: StateView, id: LeaseId): Uint8Array[] {
 }
 
 /** Returns the keys of a lease, or `undefined` if they have more than `bytesMax`. */
-export function fewLeaseKeys(view: StateView, id: LeaseId, bytesMax: number): Uint8Array[] | undefined {
+export function leaseKeysIfSmall(view: StateView, id: LeaseId, bytesMax: number): Uint8Array[] | undefined {
   const names: string[] = [];
   let bytes = 0;
   for (const page of storedLeasePages(view, id)) {
@@ -63,7 +63,7 @@ export function scanLeaseKeys(view: StateView, id: LeaseId): Iterable<readonly U
 }
 
 export function keysFromBinaryStrings(names: readonly string[]): Uint8Array[] {
-  const memory = names.length > SMALL_LEASE_KEYS_MAX ? new ByteArena() : OWN_MEMORY;
+  const memory = names.length > SMALL_LEASE_KEYS_MAX ? new ByteArena() : UNPOOLED_ALLOCATOR;
   return names.map((name) => keyFromBinaryString(name, memory));
 }
 
@@ -76,7 +76,7 @@ export function* storedLeasePages(view: StateView, id: LeaseId): Generator<reado
     if (page.isLast) return;
     page = readNamed(view, "lease", {
       ...scan,
-      from: keyFromBinaryString(`${page.names.at(-1)!}\0`, OWN_MEMORY, prefix),
+      from: keyFromBinaryString(`${page.names.at(-1)!}\0`, UNPOOLED_ALLOCATOR, prefix),
     });
   }
 }

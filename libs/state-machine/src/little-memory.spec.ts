@@ -1,4 +1,4 @@
-import { UnreadRanges, type RangeRequest, type ResponseOp } from "@quorate/mvcc";
+import { UnreadRangeReader, type RangeRequest, type ResponseOp } from "@quorate/mvcc";
 import * as fc from "fast-check";
 import {
   putRequests,
@@ -20,7 +20,7 @@ const CRASH = new Error("the process ends");
 const ID = lease(5n);
 
 function stateOf(format: number, earlyWritesAfter = 1000): StateFixture {
-  const state = new StateFixture({ earlyWritesAfter });
+  const state = new StateFixture({ bulkDeleteAfterKeys: earlyWritesAfter });
   state.upgrade(format, 1);
   return state;
 }
@@ -63,7 +63,7 @@ function completed(state: StateFixture, op: ResponseOp): unknown {
     };
   const { unread, ...response } = op.response;
   if (unread === undefined) return op;
-  const ranges = new UnreadRanges(() => state.machine.current, { chunkBytes: 100, sortedBytes: () => 1200 });
+  const ranges = new UnreadRangeReader(() => state.machine.current, { chunkBytes: 100, sortedBytes: () => 1200 });
   const kvs = [...ranges.read(unread)].flat();
   const measuring = ranges.measure(unread);
   const sizes: number[] = [];

@@ -43,8 +43,8 @@ describe("the membership in applied state", () => {
     const state = new StateFixture();
     state.apply([state.entry(put)]);
     state.restart();
-    expect(state.machine.membership.founded).toBe(false);
-    expect(state.apply([state.entry(found)]).membership?.founded).toBe(true);
+    expect(state.machine.membership.isBootstrapped).toBe(false);
+    expect(state.apply([state.entry(found)]).membership?.isBootstrapped).toBe(true);
   });
 
   it("is reported after an entry about it, even a refused one", () => {

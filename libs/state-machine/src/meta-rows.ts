@@ -89,7 +89,7 @@ export function compactRevisionBytes(applied: Uint8Array): Uint8Array {
 }
 
 export function storePosition(batch: StateBatch, position: AppliedPosition): void {
-  const row = ROW_SCRATCH.take(APPLIED_BYTES);
+  const row = ROW_SCRATCH.allocate(APPLIED_BYTES);
   writeUint64(row, 0, position.index);
   writeUint64(row, 8, position.term);
   writeUint64(row, 16, position.revision);
@@ -107,7 +107,7 @@ export function loadStoredBytes(view: StateView): number {
 
 export function storeStoredBytes(batch: StateBatch, bytes: number): void {
   invariant(bytes >= 0, "a store is never smaller than empty", { bytes });
-  const row = ROW_SCRATCH.take(SIZE_BYTES);
+  const row = ROW_SCRATCH.allocate(SIZE_BYTES);
   writeUint64(row, 0, bytes);
   batch.put("meta", SIZE_KEY, row);
 }

@@ -1,7 +1,7 @@
 import { decodeUtf8, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { StateFixture } from "../testing/state-fixture";
-import { owesJump, type MembershipChange } from "./membership/membership";
+import { hasPendingRevisionJump, type MembershipChange } from "./membership/membership";
 import { storeMembership } from "./membership/membership-row";
 
 const member = { id: 1n as MemberId, name: "m1", peerUrls: [], clientUrls: [] };
@@ -21,11 +21,11 @@ function forced(): StateFixture {
 describe("a jump that a cluster owes", () => {
   it("is made once, and compacts all before it", () => {
     const state = forced();
-    expect(owesJump(state.machine.membership)).toBe(true);
+    expect(hasPendingRevisionJump(state.machine.membership)).toBe(true);
     for (const revision of [5000, 9000]) change(state, { kind: "jump", revision });
     state.restart();
     expect(state.machine.position).toMatchObject({ revision: 5000, compactRevision: 5000 });
-    expect(owesJump(state.machine.membership)).toBe(false);
+    expect(hasPendingRevisionJump(state.machine.membership)).toBe(false);
   });
 
   it("is replaced by that of a recovery", () => {

@@ -91,7 +91,7 @@ describe("the sizes of a prefix", () => {
   it.each([1, 2, 3, 4])("follow every change in state format %d", async (format) => {
     await fc.assert(
       fc.property(logs, (log) => {
-        const fixture = new StateFixture({ earlyWritesAfter: 1 });
+        const fixture = new StateFixture({ bulkDeleteAfterKeys: 1 });
         fixture.upgrade(format, 1);
         countAll(fixture);
         for (const commands of log) fixture.apply([fixture.entry(...commands)]);

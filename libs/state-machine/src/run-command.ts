@@ -6,7 +6,7 @@ import {
   choosePath,
   isDeletionTooLarge,
   isTxnTooLarge,
-  Operations,
+  OperationRunner,
   runTxn,
   withoutPrevKv,
   type ResponseSizeLimits,
@@ -19,13 +19,13 @@ import {
 } from "@quorate/mvcc";
 import type { Alarms } from "./alarms";
 import { RESPONSE_LIMITS } from "./answer-limits";
-import type { Auth } from "./auth-row";
+import type { AuthStore } from "./auth-row";
 import { isClientWrite } from "./client-write";
 import { authorizeCommand, type CallerAccess } from "./command-access";
-import { LAST_REVISION, lastRevisionRefusal } from "./last-revision";
+import { LAST_REVISION, checkRevisionExhausted } from "./last-revision";
 import { checkpointLeases, expireLease, grantLease, revokeLease, type LeaseStore } from "./lease-commands";
 import type { MembershipSession } from "./membership-session";
-import { owesJump, type MembershipRequest } from "./membership/membership";
+import { hasPendingRevisionJump, type MembershipRequest } from "./membership/membership";
 import type { QuotaCommand } from "./quotas/quota";
 import { checkPutQuota, checkTxnQuota } from "./quotas/write-check";
 import type { Command, CommandCost, CommandOutcome, CommittedEntry, StateError } from "./types";
@@ -34,13 +34,13 @@ import { revisionAfterOldFailover, rulesForVersion } from "./migrations/old-rule
 /** The store on which a command runs, inside one revision of `session`. */
 export interface CommandStore extends LeaseStore {
   readonly alarms: Alarms;
-  readonly auth: Auth;
+  readonly auth: AuthStore;
   readonly membership: MembershipSession;
   /** Returns an upper bound for the bytes of all keys and values that the session can read. */
   readonly storedBytes: () => number;
   entry: CommittedEntry;
   /** The response budget. It is set if a client waits for the response. Whether a command fails must not depend on it. */
-  room: ResponseBudget | undefined;
+  responseBudget: ResponseBudget | undefined;
   costs: Map<CommandOutcome, CommandCost> | undefined;
 }
 
@@ -51,13 +51,13 @@ const UNREPORTED_COST_MAX = 16 * 1024;
 
 /** Runs a command, and measures its cost if a client waits for the response. */
 export function runCommand(store: CommandStore, command: Command): CommandOutcome {
-  const { session, room: responseBudget } = store;
+  const { session, responseBudget } = store;
   if (responseBudget === undefined) return run(store, command);
   const before = costSoFar(session, responseBudget);
-  session.keptValues = undefined;
+  session.rewrittenValues = undefined;
   const outcome = run(store, command);
   const bytes = costSoFar(session, responseBudget) - before;
-  const { keptValues } = store.session;
+  const { rewrittenValues: keptValues } = store.session;
   if (bytes > UNREPORTED_COST_MAX || keptValues !== undefined)
     (store.costs ??= new Map()).set(outcome, { bytes, keptValues: keptValues ?? [] });
   return outcome;
@@ -78,7 +78,7 @@ function run(store: CommandStore, command: Command): CommandOutcome {
   const refusal =
     store.alarms.checkCommand(command, membership) ??
     (store.auth.state.isEnabled ? authorizeCommand(toCallerAccess(store, command), command) : undefined) ??
-    lastRevisionRefusal(command, state);
+    checkRevisionExhausted(command, state);
   if (refusal !== undefined) return failed(refusal);
   store.session.begin();
   const outcome = runInSession(store, command);
@@ -132,30 +132,30 @@ function runInSession(store: CommandStore, command: SessionCommand): CommandOutc
 function runQuota({ session, quotas, auth }: CommandStore, command: QuotaCommand): CommandOutcome {
   const quota = quotas.change(command, session, auth.state);
   if (quota !== undefined && "code" in quota) return failed(quota);
-  session.sizes = quotas;
+  session.sizeListener = quotas;
   return { ok: true, response: { kind: "quota", response: { revision: session.revision, quota } } };
 }
 
-function runPut({ session, leases, quotas, room: responseBudget }: CommandStore, request: PutRequest): CommandOutcome {
+function runPut({ session, leases, quotas, responseBudget }: CommandStore, request: PutRequest): CommandOutcome {
   const error =
     checkPut(session.view, request, leases) ??
-    (session.sizes && checkPutQuota(quotas.prefixes, session, request));
+    (session.sizeListener && checkPutQuota(quotas.prefixes, session, request));
   if (error !== undefined) return failed(error);
   const response =
     responseBudget !== undefined && request.prevKv
-      ? new Operations(session, responseBudget).put(request)
+      ? new OperationRunner(session, responseBudget).put(request)
       : session.put(withoutPrevKv(request));
   return { ok: true, response: { kind: "put", response } };
 }
 
 function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): CommandOutcome {
-  const { session, room: responseBudget } = store;
+  const { session, responseBudget } = store;
   if (request.prevKv && isDeletionTooLarge(responseSizeLimits(store), request))
     return failed({ code: "answer-too-large" });
   const response =
     responseBudget === undefined
       ? session.deleteRange(withoutPrevKv(request))
-      : new Operations(session, responseBudget).deleteRange(request);
+      : new OperationRunner(session, responseBudget).deleteRange(request);
   return { ok: true, response: { kind: "delete-range", response } };
 }
 
@@ -176,18 +176,18 @@ function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
   const path = choosePath(session.view, txn, session.revision);
   const error =
     checkTxn(session.view, txn, path, session, leases) ??
-    (session.sizes && checkTxnQuota(quotas.prefixes, session, txn, path));
+    (session.sizeListener && checkTxnQuota(quotas.prefixes, session, txn, path));
   if (error !== undefined) return failed(error);
   if (isTxnTooLarge(responseSizeLimits(store), txn, path)) return failed({ code: "answer-too-large" });
   session.beginTxn(txn, path);
-  return { ok: true, response: { kind: "txn", response: runTxn(session, txn, path, store.room) } };
+  return { ok: true, response: { kind: "txn", response: runTxn(session, txn, path, store.responseBudget) } };
 }
 
 function runMembership(
   { membership, session, alarms }: CommandStore,
   request: MembershipRequest,
 ): CommandOutcome {
-  const hadPendingJump = owesJump(membership.membership);
+  const hadPendingJump = hasPendingRevisionJump(membership.membership);
   const outcome = membership.run(request);
   const { change } = request;
   const jumpTo = (revision: number): void =>

@@ -181,7 +181,7 @@ describe("StateMachine", () => {
         earlyWrites,
         fc.constantFrom(0, 1500, 4000, 1 << 20),
         (list, eventRowBytesMax, earlyWritesAfter, cacheBytesMax) => {
-          const real = new StateFixture({ eventRowBytesMax, earlyWritesAfter, cacheBytesMax });
+          const real = new StateFixture({ eventRowBytesMax, bulkDeleteAfterKeys: earlyWritesAfter, cacheBytesMax });
           const setup = { model: new NaiveState(), real };
           fc.modelRun(() => setup, list);
           checkEveryRevision(setup.model, setup.real);
@@ -207,7 +207,7 @@ describe("StateMachine", () => {
             term: 1,
             commands: list,
           }));
-          const [whole, parts] = [new StateFixture(), new StateFixture({ earlyWritesAfter })];
+          const [whole, parts] = [new StateFixture(), new StateFixture({ bulkDeleteAfterKeys: earlyWritesAfter })];
           if (format > 1) for (const state of [whole, parts]) state.upgrade(format, INLINE_BYTES);
           const options = { costMax: { rows, bytes: 1000 }, awaitedIndexes: new Set<number>() };
           const hashes: number[] = [];
@@ -239,7 +239,7 @@ describe("StateMachine", () => {
             commands: list,
           }));
           const whole = new StateFixture();
-          const parts = new StateFixture({ eventRowBytesMax: 50, earlyWritesAfter });
+          const parts = new StateFixture({ eventRowBytesMax: 50, bulkDeleteAfterKeys: earlyWritesAfter });
           if (format > 1) for (const state of [whole, parts]) state.upgrade(format, INLINE_BYTES);
           const atOnce = whole.apply(entries);
           const outcomes: (readonly CommandOutcome[])[] = [];

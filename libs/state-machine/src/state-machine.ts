@@ -13,7 +13,7 @@ import {
   CountedView,
   EVENT_ROW_BYTES,
   EventRecorder,
-  SimpleRevisions,
+  RepeatedChangeTracker,
   isReadOnlyTxn,
   KeyValueCache,
   KeyValueHash,
@@ -27,7 +27,7 @@ import {
   runTxn,
   WriteSession,
   type CompactionProgress,
-  type HashRun,
+  type IncrementalHash,
   type ReadView,
   type RangeRequest,
   type RangeResponse,
@@ -42,13 +42,13 @@ import {
 } from "@quorate/mvcc";
 import { Alarms } from "./alarms";
 import { AppliedBatch } from "./applied-batch";
-import { Auth } from "./auth-row";
+import { AuthStore } from "./auth-row";
 import { CLUSTER_VERSION_MAX } from "./cluster-version";
 import { authorizeRead } from "./command-access";
 import { chainEffects, extendChecksum, type Checksum } from "./effect-hash";
 import { LeaseJournal } from "./lease-journal";
 import { encodeLeaseChanges, LeaseSession } from "./lease-session";
-import { fewLeaseKeys, scanLeaseKeys, storedLeaseKeys, storedLeases } from "./leases";
+import { leaseKeysIfSmall, scanLeaseKeys, storedLeaseKeys, storedLeases } from "./leases";
 import type { Membership } from "./membership/membership";
 import { loadMembership } from "./membership/membership-row";
 import { MembershipSession } from "./membership-session";
@@ -97,7 +97,7 @@ export interface StateMachineOptions {
   /** How many keys one "count" command counts for a quota. Tests lower it, because their prefixes are small. It must be equal on all members. */
   readonly countedRows?: number;
   /** After how many deleted keys a batch switches to bulk deletion. Default: 1000. For tests. */
-  readonly earlyWritesAfter?: number;
+  readonly bulkDeleteAfterKeys?: number;
 }
 
 /** A read-only transaction may read so many bytes at once, even if the reads before it have spent the budget. */
@@ -119,7 +119,7 @@ export interface StateMachineDependencies {
   /** The current store. A batch of `apply` or `compactStep` must be visible here before the next call. */
   readonly view: StateView;
   /** Is called for keys that are counted or created: see `CountedViewOptions`. It must not influence the state. */
-  readonly sawKey?: (key: Uint8Array) => void;
+  readonly onKey?: (key: Uint8Array) => void;
 }
 
 /**
@@ -130,14 +130,14 @@ export interface StateMachineDependencies {
  */
 export class StateMachine {
   readonly #view: StateView;
-  readonly simpleRevisions: SimpleRevisions;
+  readonly repeatedChanges: RepeatedChangeTracker;
   readonly #recorder: EventRecorder;
   readonly #cache: KeyValueCache;
   readonly #cachedView: CachedView;
   /** Commands and the reads of clients use this view. */
   readonly #countedView: CountedView;
   readonly #alarms: Alarms;
-  readonly #auth: Auth;
+  readonly #auth: AuthStore;
   readonly #leaseJournal: LeaseJournal;
   readonly #countedRows: number | undefined;
   #loadedQuotas: Quotas | undefined;
@@ -155,22 +155,22 @@ export class StateMachine {
   /** @throws {UnsupportedVersionError} A newer build wrote the store, or its cluster is at a newer version. */
   constructor(options: StateMachineOptions, dependencies: StateMachineDependencies) {
     this.#view = dependencies.view;
-    this.#bulkDeleteAfterKeys = options.earlyWritesAfter ?? 1000;
+    this.#bulkDeleteAfterKeys = options.bulkDeleteAfterKeys ?? 1000;
     this.#clusterVersionMax = options.clusterVersionMax ?? CLUSTER_VERSION_MAX;
     this.#countedRows = options.countedRows;
     this.#layout = options.layout ?? VALUE_LAYOUT;
     this.#format = loadFormat(this.#view);
     this.#cache = new KeyValueCache(options.cacheBytesMax ?? 32 << 20);
     this.#cachedView = new CachedView(this.#view, this.#cache);
-    this.#countedView = new CountedView(this.#cachedView, { sawKey: dependencies.sawKey });
+    this.#countedView = new CountedView(this.#cachedView, { onKey: dependencies.onKey });
     this.#position = loadPosition(this.#view);
-    this.simpleRevisions = new SimpleRevisions(this.#position.revision);
+    this.repeatedChanges = new RepeatedChangeTracker(this.#position.revision);
     const rowBytesMax = options.eventRowBytesMax ?? EVENT_ROW_BYTES;
-    this.#recorder = new EventRecorder({ rowBytesMax }, this.simpleRevisions);
+    this.#recorder = new EventRecorder({ rowBytesMax }, this.repeatedChanges);
     this.#leaseJournal = new LeaseJournal(this.#position.index);
     this.#compaction = loadCompaction(this.#view);
     this.#alarms = new Alarms(this.#view);
-    this.#auth = new Auth(this.#view);
+    this.#auth = new AuthStore(this.#view);
     this.#storedBytes = options.storedBytes ?? loadStoredBytes(this.#view);
     this.#membership = loadMembership(this.#view, this.#clusterVersionMax);
   }
@@ -191,7 +191,7 @@ export class StateMachine {
   }
 
   /** The key-value cache. The owner sets its limit, and calls `reclaim` when no slice is in use. `apply` calls it too. */
-  get cache(): Pick<KeyValueCache, "bytes" | "limit" | "tidy"> {
+  get cache(): Pick<KeyValueCache, "bytes" | "limit" | "reclaim"> {
     return this.#cache;
   }
 
@@ -247,7 +247,7 @@ export class StateMachine {
     const firstNew = entries.findIndex((entry) => entry.index > this.#position.index);
     if (firstNew === -1) return { ...NOTHING_APPLIED, outcomes: entries.map(() => []) };
 
-    this.#cache.tidy();
+    this.#cache.reclaim();
     const leases = new LeaseSession(this.#view);
     const undoLog = new UndoLog(this.#view, batch);
     const responseBudget = new ResponseBudget(responseBytesMax, options.unsentResponseBytes);
@@ -266,12 +266,12 @@ export class StateMachine {
       view: this.#countedView,
       recorder: this.#recorder,
       attachments: leases,
-      early: { batch: undoLog, afterKeys: this.#bulkDeleteAfterKeys },
+      bulkDelete: { batch: undoLog, afterKeys: this.#bulkDeleteAfterKeys },
       steps: steps && { bytesMax: steps.bytesMax, write: writeStep },
     });
     session.layout = this.#layout;
     const quotas = this.#quotas;
-    if (quotas.prefixes.size > 0) session.sizes = quotas;
+    if (quotas.prefixes.size > 0) session.sizeListener = quotas;
     const membership = new MembershipSession(this.#membership, this.#clusterVersionMax);
     const outcomes: (readonly CommandOutcome[])[] = entries.slice(0, firstNew).map(() => []);
     const effectHashes: number[] = [];
@@ -284,7 +284,7 @@ export class StateMachine {
       quotas,
       storedBytes: this.#readableBytes,
       entry: entries[firstNew]!,
-      room: responseBudget,
+      responseBudget,
       costs: undefined,
     };
     let position = this.#position;
@@ -305,7 +305,7 @@ export class StateMachine {
       const alarmsFrom = this.#alarms.changeCount;
       const { state: authBefore } = this.#auth;
       store.entry = entry;
-      store.room = awaitedIndexes?.has(entry.index) === false ? undefined : responseBudget;
+      store.responseBudget = awaitedIndexes?.has(entry.index) === false ? undefined : responseBudget;
       const entryOutcomes = entry.commands.map((command) => runCommand(store, command));
       outcomes.push(entryOutcomes);
       const { index, term } = entry;
@@ -349,8 +349,8 @@ export class StateMachine {
   #flushKeys(session: WriteSession, leases: LeaseSession, batch: StateBatch): void {
     this.#storedBytes += session.flush(batch) + leases.flush(batch);
     const { changedRows, removedSpans } = session;
-    this.#countedView.changed(changedRows, removedSpans);
-    this.#cachedView.changed(changedRows, removedSpans);
+    this.#countedView.applyChanges(changedRows, removedSpans);
+    this.#cachedView.applyChanges(changedRows, removedSpans);
   }
 
   /** Puts the current position into `batch`, for a synced batch without other changes. */
@@ -432,8 +432,8 @@ export class StateMachine {
   }
 
   /** Returns the keys of a lease, or `undefined` if they have more than `bytesMax`. */
-  fewLeaseKeys(id: LeaseId, bytesMax: number): readonly Uint8Array[] | undefined {
-    return fewLeaseKeys(this.#view, id, bytesMax);
+  leaseKeysIfSmall(id: LeaseId, bytesMax: number): readonly Uint8Array[] | undefined {
+    return leaseKeysIfSmall(this.#view, id, bytesMax);
   }
 
   /** Yields the keys of a lease in chunks. Later changes don't affect them. */
@@ -467,7 +467,7 @@ export class StateMachine {
   }
 
   /** Begins a hash over every row of this member. */
-  hash(): HashRun {
+  hash(): IncrementalHash {
     return new StoreHash(this.#view);
   }
 
@@ -552,7 +552,7 @@ export class StateMachine {
     if (error !== undefined) return { ok: false, error };
     const currentRevision = this.#position.revision;
     const read = this.isUnfinished ? sliceBeforeSteps : rangeSlice;
-    const slice = this.#cachedView.lend(() => read(this.#countedView, request, currentRevision, budget));
+    const slice = this.#cachedView.readZeroCopy(() => read(this.#countedView, request, currentRevision, budget));
     if (slice === undefined) {
       const run = new SortedRange(request, { view: this.#countedView, revisions: () => this.#position });
       return { ok: true, kind: "sorted-range", run };

@@ -6,8 +6,8 @@ import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
   Event,
-  KeptValue,
-  HashRun,
+  RewrittenValue,
+  IncrementalHash,
   MvccError,
   PutRequest,
   PutResponse,
@@ -217,7 +217,7 @@ export interface ApplySteps {
 export interface CommandCost {
   /** The bytes that the command has read, written or requested for its response, plus a fixed amount for each row. */
   readonly bytes: number;
-  readonly keptValues: readonly KeptValue[];
+  readonly keptValues: readonly RewrittenValue[];
 }
 
 export interface ApplyResult {
@@ -333,7 +333,7 @@ export type ReadOutcome =
 export type KeyValueHashStart =
   | {
       readonly ok: true;
-      readonly run: HashRun;
+      readonly run: IncrementalHash;
       /** The last revision in the hash. */
       readonly upTo: Revision;
       /** The position of the store. */

@@ -5,7 +5,7 @@
  * quorum. So if the answering voters meet every quorum, the most up-to-date of their logs has all such writes. A read index would prove the
  * same, but needs a leader, and an agent may not send reads.
  */
-import { couldBeQuorum, hasVote, meetsEveryQuorum, type VoterSets } from "@quorate/quorum";
+import { couldBeQuorum, hasVote, intersectsEveryQuorum, type VoterSets } from "@quorate/quorum";
 import type { NodeStatus } from "@quorate/wire";
 
 export class AcknowledgedIndex {
@@ -28,7 +28,7 @@ export class AcknowledgedIndex {
     );
     // The other half can't serve while this one has the witness's claim.
     const servesAlone = leader?.witness === "claimed" && couldBeQuorum(voters, hasResponded);
-    if (!servesAlone && !meetsEveryQuorum(voters, hasResponded)) return undefined;
+    if (!servesAlone && !intersectsEveryQuorum(voters, hasResponded)) return undefined;
     if (leader === undefined) return intact.toSorted(compareByLogEnd).at(-1)!.lastIndex;
     // A busy leader never has its whole log applied. But it acknowledges a write of its own term only after it has applied it.
     const leadership = `${leader.clusterId} ${leader.memberId} ${leader.incarnation} ${leader.term}`;

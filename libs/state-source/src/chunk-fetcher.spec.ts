@@ -5,7 +5,7 @@ import {
   encodeChunkPart,
   encodeSnapshotChunk,
   encodeSnapshotChunkRequest,
-  readingHeaders,
+  readTimeHeaders,
 } from "@quorate/wire";
 import { ChunkFetcher } from "./chunk-fetcher";
 
@@ -47,7 +47,7 @@ function fetchOver(link: Link) {
       seen.sentBytes += response.length;
       seen.queueMs = Math.max(seen.queueMs, freeAt - time.now());
       time.setTimer(freeAt - time.now() + roundTripMs, () =>
-        settled({ kind: "answer", payload: response, headers: readingHeaders(readingMs) }),
+        settled({ kind: "answer", payload: response, headers: readTimeHeaders(readingMs) }),
       );
     });
   };

@@ -35,8 +35,8 @@ interface PendingChunk {
   readonly sequence: number;
   readonly settled: (outcome: ChunkOutcome) => void;
   /** The bytes before this offset are requested. */
-  requested: number;
-  arrived: number;
+  requestedBytes: number;
+  receivedBytes: number;
   /** The buffer for the complete chunk. It is allocated when the first part arrives and gives the size. */
   buffer: Uint8Array | undefined;
 }
@@ -79,7 +79,7 @@ export class ChunkFetcher {
   fetch(sequence: number, settled: PendingChunk["settled"]): void {
     if (sequence > this.#lastSequence) return;
     if (this.#pendingChunks.size === 0) this.#progressAt = this.dependencies.clock.now();
-    this.#pendingChunks.add({ sequence, settled, requested: 0, arrived: 0, buffer: undefined });
+    this.#pendingChunks.add({ sequence, settled, requestedBytes: 0, receivedBytes: 0, buffer: undefined });
     this.#fillWindow();
   }
 
@@ -95,11 +95,11 @@ export class ChunkFetcher {
     for (const { bytes } of this.#inFlightParts) freeBytes -= bytes;
     for (const chunk of this.#pendingChunks)
       // Until its first part has arrived, nobody knows whether a chunk has more.
-      while (freeBytes > 0 && chunk.requested < (chunk.buffer?.length ?? 1)) {
-        const offset = chunk.requested;
+      while (freeBytes > 0 && chunk.requestedBytes < (chunk.buffer?.length ?? 1)) {
+        const offset = chunk.requestedBytes;
         const bytes = Math.min(this.#window.partBytes, (chunk.buffer?.length ?? Infinity) - offset);
         const part = { chunk, offset, bytes, requestedAt: 0, timer: undefined };
-        chunk.requested += bytes;
+        chunk.requestedBytes += bytes;
         freeBytes -= bytes;
         this.#inFlightParts.add(part);
         this.#request(part);
@@ -137,7 +137,7 @@ export class ChunkFetcher {
     const [oldest] = this.#inFlightParts;
     if (!isOverdue || (part !== oldest && this.#progressAt <= part.requestedAt))
       return this.#checkLater(part);
-    this.#window.lost();
+    this.#window.onLoss();
     this.#request(part);
   }
 
@@ -147,7 +147,7 @@ export class ChunkFetcher {
     this.#hasResponded = true;
     this.#progressAt = this.dependencies.clock.now();
     this.#roundTripMs = tookMs;
-    this.#window.arrived(payload.length, Math.max(0, tookMs - parseReadTimeMs(headers)));
+    this.#window.onResponse(payload.length, Math.max(0, tookMs - parseReadTimeMs(headers)));
     const received = tryDecode(decodeChunkPart, payload);
     // A copy, because the transport reuses its buffer.
     if (received === undefined) this.#onCompleteChunk(part.chunk, Uint8Array.from(payload));
@@ -164,9 +164,9 @@ export class ChunkFetcher {
     )
       return this.#settle(chunk, "malformed");
     buffer.set(received.bytes, offset);
-    chunk.arrived += bytes;
+    chunk.receivedBytes += bytes;
     if (received.isOfLastChunk) this.#markLast(chunk);
-    if (chunk.arrived === buffer.length) this.#onCompleteChunk(chunk, buffer);
+    if (chunk.receivedBytes === buffer.length) this.#onCompleteChunk(chunk, buffer);
   }
 
   #onCompleteChunk(chunk: PendingChunk, encoded: Uint8Array): void {

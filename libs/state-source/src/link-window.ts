@@ -36,14 +36,14 @@ export class LinkWindow {
    *
    * @param roundTripMs Excludes the time that the sender needed to read the bytes.
    */
-  arrived(bytes: number, roundTripMs: number): void {
+  onResponse(bytes: number, roundTripMs: number): void {
     this.#shortestMs = Math.min(this.#shortestMs, roundTripMs);
     const factor = Math.min(2, (this.#shortestMs + TARGET_QUEUE_DELAY_MS) / roundTripMs);
     this.#resize(this.#bytes + bytes * (factor - 1));
   }
 
   /** Halves the window after a response was lost, because the link may have become slower. */
-  lost(): void {
+  onLoss(): void {
     this.#resize(this.#bytes / 2);
   }
 

@@ -19,7 +19,7 @@ export class RevisionDigest {
   }
 
   /** Valid after the last row, or once `isComplete`. */
-  get text(): string {
+  get hex(): string {
     this.#addPrecedingRow();
     return this.#hash.copy().digest("hex").slice(0, 16);
   }

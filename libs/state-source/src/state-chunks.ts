@@ -120,7 +120,7 @@ export class StateChunks implements Disposable {
       try {
         yield { encoded: chunk.rows, columns }; // the reader may take any time
         if (chunk.summary !== undefined) return;
-        pacer.count(chunk.rows.length, clock.now());
+        pacer.charge(chunk.rows.length, clock.now());
         // The next chunks are requested only after the pause.
         const waitMs = pacer.waitMs(clock.now());
         if (waitMs >= PAUSE_MS_MIN) await pause(waitMs, clock);

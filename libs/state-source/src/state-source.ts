@@ -6,7 +6,7 @@ import type { Transport } from "@quorate/transport";
 import {
   decodeLeaderNotice,
   decodeStatusWithBackups,
-  encodeNodeQuestion,
+  encodeNodeQuery,
   encodeMaintenanceRequest,
   type LeaderNotice,
   type NodeStatus,
@@ -22,7 +22,7 @@ export interface StateSourceOptions {
   readonly bytesPerSecondMax: number;
 }
 
-export type WantedRows = Pick<StateChunksOptions, "since" | "sinceIndex">;
+export type RowFilter = Pick<StateChunksOptions, "since" | "sinceIndex">;
 
 /** An open view of a member's state. Must be closed. */
 export interface OpenStateView extends Disposable {
@@ -91,7 +91,7 @@ export class StateSource {
    */
   async open(
     members: readonly NodeStatus[],
-    filter: WantedRows,
+    filter: RowFilter,
     appliedIndex = 0,
     bytesPerSecondMax = this.options.bytesPerSecondMax,
   ): Promise<OpenStateView> {
@@ -157,7 +157,7 @@ export class StateSource {
    */
   status(member: MemberId, query = "{}"): Promise<StatusWithBackups | undefined> {
     const { transport, subjects } = this.dependencies;
-    const question = encodeNodeQuestion({ kind: "backups", query });
+    const question = encodeNodeQuery({ kind: "backups", query });
     return new Promise((resolve) => {
       transport.request(subjects.node(member, "status"), question, { timeoutMs: STATUS_TIMEOUT_MS }, (result) => {
         resolve(

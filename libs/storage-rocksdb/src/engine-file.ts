@@ -5,7 +5,7 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
-import { BINDING, fetchedBinding, packageDirectory } from "./portable/binding-package";
+import { BINDING, fetchBinding, packageDirectory } from "./portable/binding-package";
 import { compiledEngine } from "./portable/compile";
 import type { Architecture } from "./portable/makefile";
 import { processorLevel } from "./portable/processor";
@@ -49,7 +49,7 @@ function shippedEnginePath(processor: Architecture | "avx2"): string {
 
 function prebuiltEnginePath(): string {
   if (packageDirectory(BINDING.name) !== undefined) return `${BINDING.name}/binding`;
-  return join(fetchedBinding(), `prebuilds/${process.platform}-${process.arch}/@nxtedition+rocksdb.node`);
+  return join(fetchBinding(), `prebuilds/${process.platform}-${process.arch}/@nxtedition+rocksdb.node`);
 }
 
 /** Returns the path of the portable engine, and compiles it if need be. An installed package keeps a copy, because its service may run as another user, without a cache. */

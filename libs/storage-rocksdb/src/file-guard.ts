@@ -13,7 +13,7 @@ const RESCUE_POLL_MS = 10;
 
 export interface GuardedDatabase {
   /** The number of the oldest write-ahead log that has unflushed rows. */
-  readonly oldestNeeded: () => number;
+  readonly oldestNeededWal: () => number;
   /** Makes RocksDB begin a new write-ahead log, and flush all present rows in the background. Writes through `guardWrite`. */
   readonly startFlush: () => void;
   readonly warn: (text: string) => void;
@@ -39,13 +39,13 @@ export class FileGuard {
     }
     this.#neededFiles = new NeededFiles(directory);
     this.#wals = new WalGuard(directory, {
-      oldestNeeded: database.oldestNeeded,
-      restored: (path) => database.warn(restoredText(path)),
+      oldestNeededWal: database.oldestNeededWal,
+      onRestored: (path) => database.warn(restoredText(path)),
     });
   }
 
   /** Runs one write of the engine. Returns only if the next start would find that write. */
-  around(write: () => void): void {
+  guardWrite(write: () => void): void {
     this.#wals.beforeWrite();
     write();
     try {
@@ -69,12 +69,12 @@ export class FileGuard {
     this.#rescue();
   }
 
-  settled(): Promise<void> {
-    return this.#wals.settled();
+  whenIdle(): Promise<void> {
+    return this.#wals.whenIdle();
   }
 
   #assertComplete(): void {
-    const path = this.#neededFiles.missing();
+    const path = this.#neededFiles.findMissing();
     if (path !== undefined)
       throw new Error(
         `another program deleted or moved ${path}. Exclude the data directory from cleanup jobs`,
@@ -93,9 +93,9 @@ export class FileGuard {
     // Only a flush that begins in an intact log is sure to save all rows. The other program may also destroy another log meanwhile.
     for (let flushFrom = 0; this.#wals.needsFlush; retryUntil(deadline, () => this.#wals.check())) {
       if (performance.now() > deadline) throw new Error(`${problem}, and its data could not be saved in time`);
-      if (flushFrom === this.#wals.soundFrom && flushFrom !== Infinity) pause();
+      if (flushFrom === this.#wals.firstIntactWal && flushFrom !== Infinity) pause();
       else {
-        flushFrom = this.#wals.soundFrom;
+        flushFrom = this.#wals.firstIntactWal;
         this.database.startFlush();
       }
     }

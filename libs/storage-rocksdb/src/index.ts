@@ -9,4 +9,4 @@ export { checkWal, type WalCorruption } from "./wal-check";
 export { RocksLogStorage, type RocksLogStorageOptions } from "./rocks-log-storage";
 export { countEngineCalls } from "./engine";
 export { watchDatabaseFiles } from "./native-database";
-export { noticeLookups } from "./read-bytes";
+export { onLookupBytes } from "./read-bytes";

@@ -252,7 +252,7 @@ describe("a database whose files another program changes", () => {
     expect(await rowsIn(crash())).toEqual([rows, rows]);
     expect(warnings).toEqual([]);
     files(/\.sst$/).forEach(remove);
-    expect(new NeededFiles(directory).missing()).toMatch(/\.sst$/);
+    expect(new NeededFiles(directory).findMissing()).toMatch(/\.sst$/);
   }, 60_000);
 
   it("counts the size of a log once, and not at all if it is quarantined", () => {

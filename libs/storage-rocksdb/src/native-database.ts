@@ -14,7 +14,7 @@ import { FileGuard } from "./file-guard";
 import { toOpenError, toReadError, toWriteError } from "./native-errors";
 import { NativeIterator } from "./native-iterator";
 import { repairOverlaidCopy } from "./overlaid-copy";
-import { lookedUp } from "./read-bytes";
+import { countLookupBytes } from "./read-bytes";
 import { toNamedRows, textRangeEnd } from "./text-keys";
 
 export interface NativeDatabaseOptions {
@@ -145,7 +145,7 @@ export class NativeDatabase {
       });
       opened = new NativeDatabase(directory, database, columns);
       opened.#guard = new FileGuard(directory, {
-        oldestNeeded: () => Number(engine().db_get_property(database, "rocksdb.min-log-number-to-keep")),
+        oldestNeededWal: () => Number(engine().db_get_property(database, "rocksdb.min-log-number-to-keep")),
         startFlush: opened.#startFlush.bind(opened, options.columns),
         warn,
       });
@@ -180,7 +180,7 @@ export class NativeDatabase {
     }
     for (const value of values) {
       invariant(value !== null, "a read without a limit answers every key");
-      lookedUp(value?.length ?? 0);
+      countLookupBytes(value?.length ?? 0);
     }
     return values as (Uint8Array | undefined)[];
   }
@@ -194,7 +194,7 @@ export class NativeDatabase {
   ): KeyValueIterator {
     const handle = this.#column(column).column;
     if (to !== undefined && compareBytes(from, to) >= 0) return new EmptyIterator(() => this.#assertOpen());
-    const { reverse = false, keysOnly = false, seeksBack = false, loads: usesLoad = false, expect: expectedRows } = options;
+    const { reverse = false, keysOnly = false, seeksBack = false, usesLoad = false, expect: expectedRows } = options;
     try {
       const iterator = engine().iterator_init(this.#database, {
         column: handle,
@@ -210,10 +210,10 @@ export class NativeDatabase {
         asyncIO: !usesLoad && expectedRows !== Infinity,
         ...(expectedRows === Infinity && { readaheadSize: READ_AHEAD_BYTES[seeksBack ? "seeks" : "scan"] }),
       });
-      const opened = new NativeIterator({ from, to, reverse, expect: expectedRows, seeksBack, loads: usesLoad }, iterator, {
+      const opened = new NativeIterator({ from, to, reverse, expect: expectedRows, seeksBack, usesLoad }, iterator, {
         directory: this.directory,
         assertOpen: () => this.#assertOpen(),
-        closed: (closed) => this.#iterators.delete(closed),
+        onClosed: (closed) => this.#iterators.delete(closed),
       });
       this.#iterators.add(opened);
       return opened;
@@ -276,7 +276,7 @@ export class NativeDatabase {
   write(batch: NativeBatch, sync: boolean): void {
     this.#assertWritable();
     try {
-      this.#guard!.around(() => engine().batch_write(this.#database, batch, { sync }));
+      this.#guard!.guardWrite(() => engine().batch_write(this.#database, batch, { sync }));
     } catch (error) {
       this.#writeFailure = error;
       throw toWriteError(this.directory, error);
@@ -297,7 +297,7 @@ export class NativeDatabase {
     this.#assertWritable();
     if (compareBytes(from, to) >= 0) return;
     try {
-      this.#guard!.around(() => engine().db_clear(this.#database, { column: handle, gte: from, lt: to }));
+      this.#guard!.guardWrite(() => engine().db_clear(this.#database, { column: handle, gte: from, lt: to }));
     } catch (error) {
       this.#writeFailure = error;
       throw toWriteError(this.directory, error);
@@ -366,7 +366,7 @@ export class NativeDatabase {
       throw toWriteError(this.directory, error);
     } finally {
       openDatabases.delete(this);
-      await this.#guard?.settled();
+      await this.#guard?.whenIdle();
     }
   }
 

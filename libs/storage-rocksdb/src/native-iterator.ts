@@ -12,7 +12,7 @@ export interface NativeIteratorOptions {
   readonly expect: number | undefined;
   /** See `KeyValueScanOptions`. */
   readonly seeksBack: boolean;
-  readonly loads: boolean;
+  readonly usesLoad: boolean;
 }
 
 /** The functions of the database that an iterator needs. */
@@ -20,7 +20,7 @@ export interface NativeIteratorOwner {
   readonly directory: string;
   readonly assertOpen: () => void;
   /** Called once, after the iterator was closed. */
-  readonly closed: (iterator: NativeIterator) => void;
+  readonly onClosed: (iterator: NativeIterator) => void;
 }
 
 const FIRST_CHUNK_ROWS = 16;
@@ -60,7 +60,7 @@ export class NativeIterator implements KeyValueIterator {
   }
 
   load(onLoaded: () => void): boolean {
-    invariant(this.#options.loads, "a scan says at its start that it loads");
+    invariant(this.#options.usesLoad, "a scan says at its start that it loads");
     if (this.#failure !== undefined) return false;
     this.#assertUsable();
     if (this.#position < this.#chunk.length || this.#finished) return false;
@@ -113,7 +113,7 @@ export class NativeIterator implements KeyValueIterator {
   #release(): void {
     this.#chunk = [];
     engine().iterator_close(this.#iterator);
-    this.#owner.closed(this);
+    this.#owner.onClosed(this);
   }
 
   #loadChunk(): Promise<void> {

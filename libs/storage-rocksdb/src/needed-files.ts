@@ -3,10 +3,10 @@ import { closeSync, openSync, readdirSync, readFileSync, readSync } from "node:f
 import { join } from "node:path";
 import { hasErrorCode } from "@quorate/base";
 import { ManifestReader } from "./engine-records";
-import { BLOCK_BYTES, HEADER_BYTES, PART, validRecordLength } from "./wal-check";
+import { BLOCK_BYTES, HEADER_BYTES, RECORD_TYPE, validRecordLength } from "./wal-check";
 
 // A manifest has the format of a write-ahead log. Its records hold edits, as `VersionEdit::EncodeTo` in RocksDB's source writes them.
-const FINAL_FRAGMENT_TYPES: readonly number[] = [PART.whole, PART.last];
+const FINAL_FRAGMENT_TYPES: readonly number[] = [RECORD_TYPE.whole, RECORD_TYPE.last];
 
 /**
  * The files that an open database needs to open again: `CURRENT`, the manifest that it names, and the tables that the manifest names.
@@ -22,7 +22,7 @@ export class NeededFiles {
   constructor(private readonly directory: string) {}
 
   /** Returns the path of a needed file that is gone. */
-  missing(): string | undefined {
+  findMissing(): string | undefined {
     const suspects = this.#listMissing();
     // RocksDB may have deleted a file after the manifest was read. It records that first, so a second check clears such a file.
     return suspects.length === 0 ? undefined : this.#listMissing().find((path) => suspects.includes(path));

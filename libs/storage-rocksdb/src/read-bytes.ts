@@ -4,11 +4,11 @@ let listener: (() => void) | undefined;
 let unreportedBytes = 0;
 
 /** Calls `callback` whenever this thread has looked up another 2 MiB. Each value is a new buffer, and most become garbage at once. */
-export function noticeLookups(callback: () => void): void {
+export function onLookupBytes(callback: () => void): void {
   listener = callback;
 }
 
-export function lookedUp(bytes: number): void {
+export function countLookupBytes(bytes: number): void {
   unreportedBytes += bytes;
   if (unreportedBytes < NOTIFY_EVERY_BYTES) return;
   unreportedBytes = 0;

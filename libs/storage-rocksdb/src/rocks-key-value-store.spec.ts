@@ -157,7 +157,7 @@ describe("RocksKeyValueStore", () => {
     expect(() => {
       while (rows.next() !== undefined);
     }).toThrow(corruption);
-    using loaded = store.scan("one", utf8(""), undefined, { loads: true });
+    using loaded = store.scan("one", utf8(""), undefined, { usesLoad: true });
     await expect(loadedKeys(loaded)).rejects.toEqual(corruption);
     expect(() => loaded.next()).toThrow(corruption);
   });
@@ -186,7 +186,7 @@ describe("RocksKeyValueStore", () => {
     const batch = store.batch();
     for (const key of keys) batch.put("one", utf8(key), new Uint8Array(2000));
     batch.write({ sync: false });
-    using rows = store.scan("one", utf8(""), undefined, { loads: true });
+    using rows = store.scan("one", utf8(""), undefined, { usesLoad: true });
     const blockingRead = jest.spyOn(binding, "iterator_nextv_sync");
 
     const loading = loadedKeys(rows);
@@ -200,7 +200,7 @@ describe("RocksKeyValueStore", () => {
 
   it.each(["the iterator", "only the store"])("waits for a running load if %s is closed", async (what) => {
     const store = await open(newDirectory());
-    const rows = store.scan("one", utf8(""), undefined, { loads: true });
+    const rows = store.scan("one", utf8(""), undefined, { usesLoad: true });
     const steps: string[] = [];
     const { iterator_nextv, iterator_close, db_close } = binding;
     jest.spyOn(binding, "iterator_nextv").mockImplementation((iterator, rowsMax, done) =>

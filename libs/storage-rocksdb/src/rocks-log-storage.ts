@@ -4,8 +4,8 @@ import {
   LOG_COLUMNS,
   type KeyValueLogStorageOptions,
   type LogColumn,
-  type LogExpectation,
-  type LogFoundation,
+  type ExpectedLogOwner,
+  type LogBootstrap,
   type LogStorage,
   StorageCorruptionError,
   StorageIdentityError,
@@ -38,7 +38,7 @@ export const RocksLogStorage = {
    *
    * @throws {StorageIdentityError} The directory holds a member or other files.
    */
-  async create(options: RocksLogStorageOptions, bootstrap: LogFoundation): Promise<LogStorage> {
+  async create(options: RocksLogStorageOptions, bootstrap: LogBootstrap): Promise<LogStorage> {
     const { directory } = options;
     if (filesIn(directory).length > 0 && !holdsDatabase(directory)) {
       throw new StorageIdentityError(
@@ -57,7 +57,7 @@ export const RocksLogStorage = {
    * @throws {StorageFormatError} A newer version wrote the log. Nothing was changed.
    * @throws {StorageCorruptionError} Files or rows are missing or corrupt.
    */
-  async open(options: RocksLogStorageOptions, expected?: LogExpectation): Promise<LogStorage> {
+  async open(options: RocksLogStorageOptions, expected?: ExpectedLogOwner): Promise<LogStorage> {
     const { directory } = options;
     if (filesIn(directory).length === 0) {
       throw new EmptyLogError(

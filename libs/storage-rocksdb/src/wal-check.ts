@@ -39,14 +39,14 @@ export function checkWal(directory: string): readonly WalCorruption[] {
   const scans = files.map((file) => ({ file, ...scan(readFileSync(join(directory, file))) }));
   return scans.flatMap(({ file, firstCorruptOffset, soundAfter: validRecordsAfter }, position) => {
     if (firstCorruptOffset === undefined) return [];
-    const later = scans.slice(position + 1).reduce((sum, { sound: validRecords }) => sum + validRecords, 0);
+    const later = scans.slice(position + 1).reduce((sum, { validRecords }) => sum + validRecords, 0);
     const following = validRecordsAfter + later;
     return [{ file, offset: firstCorruptOffset, kind: following > 0 ? "rot" : "torn", soundAfter: following }];
   });
 }
 
 /** The types of a whole record, and of the parts of one that spans blocks. */
-export const PART = { whole: 1, first: 2, middle: 3, last: 4 } as const;
+export const RECORD_TYPE = { whole: 1, first: 2, middle: 3, last: 4 } as const;
 
 /**
  * Returns the payloads in a write-ahead log or a manifest, which have the same format. Like RocksDB, it ignores a torn record at the end.
@@ -59,17 +59,17 @@ export function parseRecords(bytes: Buffer): Buffer[] | undefined {
   const { soundAfter: validRecordsAfter } = scan(bytes, (offset, length) => {
     const type = bytes[offset + HEADER_BYTES - 1];
     const payload = bytes.subarray(offset + HEADER_BYTES, offset + length);
-    if (type === PART.whole) records.push(payload);
-    else if (type === PART.first) parts = [payload];
-    else if (type === PART.middle) parts.push(payload);
-    else if (type === PART.last) records.push(Buffer.concat([...parts, payload]));
+    if (type === RECORD_TYPE.whole) records.push(payload);
+    else if (type === RECORD_TYPE.first) parts = [payload];
+    else if (type === RECORD_TYPE.middle) parts.push(payload);
+    else if (type === RECORD_TYPE.last) records.push(Buffer.concat([...parts, payload]));
   });
   return validRecordsAfter === 0 ? records : undefined;
 }
 
 interface ScanResult {
   /** The number of valid records. */
-  readonly sound: number;
+  readonly validRecords: number;
   /** The start of the first corrupt record. */
   readonly firstCorruptOffset: number | undefined;
   readonly soundAfter: number;
@@ -95,7 +95,7 @@ function scan(bytes: Uint8Array, onRecord?: (offset: number, length: number) => 
       }
     }
   }
-  return { sound: validRecords, firstCorruptOffset, soundAfter: validRecordsAfter };
+  return { validRecords, firstCorruptOffset, soundAfter: validRecordsAfter };
 }
 
 /** Returns the length of the valid record at `offset`, or `undefined` if there is none. */

@@ -33,8 +33,8 @@ interface Wal extends WalNames {
 
 export interface WalGuardDependencies {
   /** The number of the oldest WAL that has unflushed rows. RocksDB raises it before it deletes a WAL. */
-  readonly oldestNeeded: () => number;
-  readonly restored: (path: string) => void;
+  readonly oldestNeededWal: () => number;
+  readonly onRestored: (path: string) => void;
 }
 
 /** The WALs of a closed database that were deleted, or replaced by empty files. */
@@ -76,10 +76,10 @@ export class WalGuard {
 
   /** True while a restart would lose rows, because they are neither in a table nor in an intact WAL. */
   get needsFlush(): boolean {
-    return this.#firstIntactWal > 0 && this.dependencies.oldestNeeded() < this.#firstIntactWal;
+    return this.#firstIntactWal > 0 && this.dependencies.oldestNeededWal() < this.#firstIntactWal;
   }
 
-  get soundFrom(): number {
+  get firstIntactWal(): number {
     return this.#firstIntactWal;
   }
 
@@ -115,7 +115,7 @@ export class WalGuard {
   }
 
   /** Resolves once the guard changes nothing in the directory any more. */
-  async settled(): Promise<void> {
+  async whenIdle(): Promise<void> {
     await this.#removals;
   }
 
@@ -145,7 +145,7 @@ export class WalGuard {
       if (hasErrorCode(error, ["EEXIST", "ENOENT"])) return bytes; // the other program is still at work
       throw error;
     }
-    this.dependencies.restored(wal.log);
+    this.dependencies.onRestored(wal.log);
     return spareBytes;
   }
 
@@ -156,7 +156,7 @@ export class WalGuard {
 
   /** Whether a WAL has unflushed rows. This must be called after the file was checked. Otherwise RocksDB could delete the WAL in between, which would be a false alarm. */
   #isNeeded(wal: Wal): boolean {
-    return wal.number >= this.dependencies.oldestNeeded();
+    return wal.number >= this.dependencies.oldestNeededWal();
   }
 
   #removeFlushed(): void {

@@ -23,7 +23,7 @@ export interface AnchorRecord {
  */
 export interface Anchor extends Disposable {
   /** The newest readable record when the anchor was opened; `undefined` if there was none. */
-  readonly found: AnchorRecord | undefined;
+  readonly recordAtOpen: AnchorRecord | undefined;
   /** The number of corrupt slots. A crash during a write corrupts one. */
   readonly corruptSlots: number;
   /**

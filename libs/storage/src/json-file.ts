@@ -82,12 +82,12 @@ export function parseStoredJson<T>(text: string, { format, schema }: JsonFormat<
 
 /** Replaces the file durably, unless it has this content already. */
 export function writeJsonFile(path: string, kind: JsonFormat<unknown>, content: object, mode?: number): void {
-  const text = storedJson(kind, content);
+  const text = formatStoredJson(kind, content);
   if (text !== readTextIfExists(path)) replaceFile(path, text, mode);
 }
 
 /** Returns the text of a JSON file with this content and its format number. */
-export function storedJson({ format }: JsonFormat<unknown>, content: object): string {
+export function formatStoredJson({ format }: JsonFormat<unknown>, content: object): string {
   return `${jsonWithIds({ format, ...content }, 2)}\n`;
 }
 

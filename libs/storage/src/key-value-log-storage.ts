@@ -15,14 +15,14 @@ import { EmptyLogError, StorageIdentityError } from "./errors";
 import type { KeyValueBatch, KeyValueStore } from "./key-value-store";
 import { LogReader, type LogReaderOptions } from "./log-reader";
 import {
-  configurationRow,
+  encodeConfigurationRow,
   entryKey,
-  entryRow,
-  hardStateRow,
-  identityRow,
+  encodeEntryRow,
+  encodeHardStateRow,
+  encodeIdentityRow,
   LOG_FORMAT,
   META_KEYS,
-  numbersRow,
+  encodeNumbersRow,
   termRunKey,
   encodeActiveColumnRow,
   type LogColumn,
@@ -43,14 +43,14 @@ const SCRATCH_ROW_BYTES = 1280 * 1024;
 let scratchRow: Uint8Array | undefined;
 
 /** The first rows of a new member's log. */
-export interface LogFoundation {
+export interface LogBootstrap {
   readonly identity: LogIdentity;
   /** The membership before the first entry. */
   readonly configuration: Configuration;
 }
 
 /** The member that the caller expects in a log. */
-export interface LogExpectation {
+export interface ExpectedLogOwner {
   readonly clusterId: bigint;
   readonly memberId: MemberId;
 }
@@ -95,9 +95,9 @@ export class KeyValueLogStorage implements LogStorage {
   static create(
     options: KeyValueLogStorageOptions,
     store: KeyValueStore<LogColumn>,
-    bootstrap: LogFoundation,
+    bootstrap: LogBootstrap,
   ): KeyValueLogStorage {
-    const { identity: existing } = new LogReader(options, store).owner();
+    const { identity: existing } = new LogReader(options, store).readOwner();
     if (existing !== undefined) {
       throw new StorageIdentityError(
         `Cannot create a member in ${options.location}: it holds ${describeMember(existing)} already. ` +
@@ -106,12 +106,12 @@ export class KeyValueLogStorage implements LogStorage {
     }
     const { identity, configuration } = bootstrap;
     const batch = store.batch();
-    batch.put("meta", META_KEYS.configuration, configurationRow(META_KEYS.configuration, configuration));
-    batch.put("meta", META_KEYS.compacted, numbersRow(META_KEYS.compacted, [0, 0, 0]));
+    batch.put("meta", META_KEYS.configuration, encodeConfigurationRow(META_KEYS.configuration, configuration));
+    batch.put("meta", META_KEYS.compacted, encodeNumbersRow(META_KEYS.compacted, [0, 0, 0]));
     const hardState: HardState = { term: 0 as Term, vote: undefined, commit: 0 as LogIndex };
-    batch.put("meta", META_KEYS.hardState, hardStateRow(META_KEYS.hardState, hardState));
-    batch.put("meta", META_KEYS.incarnation, numbersRow(META_KEYS.incarnation, [0]));
-    batch.put("meta", META_KEYS.identity, identityRow(META_KEYS.identity, identity, LOG_FORMAT));
+    batch.put("meta", META_KEYS.hardState, encodeHardStateRow(META_KEYS.hardState, hardState));
+    batch.put("meta", META_KEYS.incarnation, encodeNumbersRow(META_KEYS.incarnation, [0]));
+    batch.put("meta", META_KEYS.identity, encodeIdentityRow(META_KEYS.identity, identity, LOG_FORMAT));
     batch.put("meta", META_KEYS.turn, encodeActiveColumnRow(META_KEYS.turn, INITIAL_ACTIVE_COLUMN));
     batch.write({ sync: true });
     return KeyValueLogStorage.open(options, store);
@@ -127,10 +127,10 @@ export class KeyValueLogStorage implements LogStorage {
   static open(
     options: KeyValueLogStorageOptions,
     store: KeyValueStore<LogColumn>,
-    expected?: LogExpectation,
+    expected?: ExpectedLogOwner,
   ): KeyValueLogStorage {
     const reader = new LogReader(options, store);
-    const { format = LOG_FORMAT, identity } = reader.owner();
+    const { format = LOG_FORMAT, identity } = reader.readOwner();
     if (identity === undefined) {
       throw new EmptyLogError(
         `Cannot open the log in ${options.location}: there is no member in it. A member that lost its directory must ` +
@@ -141,7 +141,7 @@ export class KeyValueLogStorage implements LogStorage {
     migrateLog(store, identity, format);
     const start = reader.start(identity);
     const batch = store.batch();
-    batch.put("meta", META_KEYS.incarnation, numbersRow(META_KEYS.incarnation, [start.incarnation]));
+    batch.put("meta", META_KEYS.incarnation, encodeNumbersRow(META_KEYS.incarnation, [start.incarnation]));
     batch.write({ sync: true });
     return new KeyValueLogStorage(store, reader, start);
   }
@@ -163,7 +163,7 @@ export class KeyValueLogStorage implements LogStorage {
 
   markAnchored(): void {
     const batch = this.#store.batch();
-    batch.put("meta", META_KEYS.anchored, numbersRow(META_KEYS.anchored, [1]));
+    batch.put("meta", META_KEYS.anchored, encodeNumbersRow(META_KEYS.anchored, [1]));
     batch.write({ sync: true });
   }
 
@@ -173,16 +173,16 @@ export class KeyValueLogStorage implements LogStorage {
       if (write.truncateFrom !== undefined) this.#truncate(write.truncateFrom);
       for (const entry of write.entries) this.#append(entry);
       if (write.hardState !== undefined) {
-        this.#batch.put("meta", META_KEYS.hardState, hardStateRow(META_KEYS.hardState, write.hardState));
+        this.#batch.put("meta", META_KEYS.hardState, encodeHardStateRow(META_KEYS.hardState, write.hardState));
       }
     }
     // If this throws, the fields of this object are ahead of the disk. It must not be used again.
     if (this.#batch.size > 0) this.#batch.write({ sync: true });
   }
 
-  refound(identity: LogIdentity, write: LogWrite): void {
+  changeCluster(identity: LogIdentity, write: LogWrite): void {
     invariant(this.#batch.size === 0, "nothing else is in the batch that changes the owner of a log");
-    this.#batch.put("meta", META_KEYS.identity, identityRow(META_KEYS.identity, identity, LOG_FORMAT));
+    this.#batch.put("meta", META_KEYS.identity, encodeIdentityRow(META_KEYS.identity, identity, LOG_FORMAT));
     this.append([write]);
   }
 
@@ -235,7 +235,7 @@ export class KeyValueLogStorage implements LogStorage {
     const runOfFirst = this.#termRuns.findLast((run) => run.index < first);
     if (first <= this.#lastIndex && runs[0]?.index !== first && runOfFirst !== undefined) {
       const key = termRunKey(first);
-      this.#batch.put("meta", key, numbersRow(key, [runOfFirst.term]));
+      this.#batch.put("meta", key, encodeNumbersRow(key, [runOfFirst.term]));
       runs.unshift({ term: runOfFirst.term, index: first as LogIndex });
     }
     this.#termRuns = runs;
@@ -251,11 +251,11 @@ export class KeyValueLogStorage implements LogStorage {
 
   /** Stores the new beginning of the log. */
   #setLogStart({ term, index, chain, configuration }: SnapshotHead): void {
-    this.#batch.put("meta", META_KEYS.compacted, numbersRow(META_KEYS.compacted, [term, index, chain]));
+    this.#batch.put("meta", META_KEYS.compacted, encodeNumbersRow(META_KEYS.compacted, [term, index, chain]));
     this.#batch.put(
       "meta",
       META_KEYS.configuration,
-      configurationRow(META_KEYS.configuration, configuration),
+      encodeConfigurationRow(META_KEYS.configuration, configuration),
     );
     this.#compacted = { term, index };
     this.#compactedChain = chain;
@@ -286,18 +286,18 @@ export class KeyValueLogStorage implements LogStorage {
     this.#batch.put(
       columnOf(this.#reader.activeColumn, entry.index),
       key,
-      entryRow(key, entry, (scratchRow ??= new Uint8Array(SCRATCH_ROW_BYTES))),
+      encodeEntryRow(key, entry, (scratchRow ??= new Uint8Array(SCRATCH_ROW_BYTES))),
     );
     this.#lastIndex = entry.index;
     this.#lastChain = entry.chain;
     if (this.#termRuns.length > 0 && entry.term === lastTerm) return;
     const runKey = termRunKey(entry.index);
-    this.#batch.put("meta", runKey, numbersRow(runKey, [entry.term]));
+    this.#batch.put("meta", runKey, encodeNumbersRow(runKey, [entry.term]));
     this.#termRuns = [...this.#termRuns, { term: entry.term, index: entry.index }];
   }
 }
 
-function assertExpected(location: string, identity: LogIdentity, expected: LogExpectation | undefined): void {
+function assertExpected(location: string, identity: LogIdentity, expected: ExpectedLogOwner | undefined): void {
   if (expected === undefined) return;
   if (identity.clusterId === expected.clusterId && identity.memberId === expected.memberId) return;
   throw new StorageIdentityError(

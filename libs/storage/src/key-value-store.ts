@@ -44,7 +44,7 @@ export interface KeyValueScanOptions {
   /** Whether `seek` may also go back. It suits single rows of a whole column in any order, because each seek reads only the next row. */
   readonly seeksBack?: boolean;
   /** Whether the caller will use `load`. */
-  readonly loads?: boolean;
+  readonly usesLoad?: boolean;
 }
 
 /** The first rows from `from` (included) to `to` (excluded; `undefined`: no upper end). */

@@ -44,7 +44,7 @@ export class LogReader {
    *
    * @throws {StorageFormatError} A newer version wrote the log.
    */
-  owner(): { readonly format?: number; readonly identity?: LogIdentity } {
+  readOwner(): { readonly format?: number; readonly identity?: LogIdentity } {
     const row = this.#store.get("meta", META_KEYS.identity);
     if (row === undefined) {
       if ([...ENTRY_COLUMNS, "meta" as const].every((column) => this.#isEmpty(column))) return {};

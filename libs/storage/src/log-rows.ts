@@ -80,7 +80,7 @@ export function termRunKey(index: number): Uint8Array {
  *
  * @param scratch Holds the row if it is large enough. New memory costs more than filling it.
  */
-export function entryRow(key: Uint8Array, entry: Entry, scratch?: Uint8Array): Uint8Array {
+export function encodeEntryRow(key: Uint8Array, entry: Entry, scratch?: Uint8Array): Uint8Array {
   const length = CHECKSUM_BYTES + ENTRY_HEADER_BYTES + entry.data.length;
   const row =
     scratch !== undefined && length <= scratch.length ? scratch.subarray(0, length) : new Uint8Array(length);
@@ -110,7 +110,7 @@ export function decodeEntryRow(key: Uint8Array, row: Uint8Array): Entry | undefi
   };
 }
 
-export function numbersRow(key: Uint8Array, numbers: readonly number[]): Uint8Array {
+export function encodeNumbersRow(key: Uint8Array, numbers: readonly number[]): Uint8Array {
   const row = new Uint8Array(CHECKSUM_BYTES + 8 * numbers.length);
   numbers.forEach((number, position) => writeUint64(row, CHECKSUM_BYTES + 8 * position, number));
   return addChecksum(key, row);
@@ -128,7 +128,7 @@ export function decodeNumbersRow(key: Uint8Array, row: Uint8Array, count: number
 }
 
 export function encodeActiveColumnRow(key: Uint8Array, { from, column }: ActiveColumn): Uint8Array {
-  return numbersRow(key, [from, ENTRY_COLUMNS.indexOf(column)]);
+  return encodeNumbersRow(key, [from, ENTRY_COLUMNS.indexOf(column)]);
 }
 
 export function decodeActiveColumnRow(key: Uint8Array, row: Uint8Array): ActiveColumn | undefined {
@@ -143,7 +143,7 @@ export function decodeTermRunRow(key: Uint8Array, row: Uint8Array): EntryId | un
   return { term: term as Term, index: readUint64(key, TERM_RUN_PREFIX.length) as LogIndex };
 }
 
-export function hardStateRow(key: Uint8Array, state: HardState): Uint8Array {
+export function encodeHardStateRow(key: Uint8Array, state: HardState): Uint8Array {
   const row = new Uint8Array(CHECKSUM_BYTES + 16 + (state.vote === undefined ? 0 : 8));
   writeUint64(row, 4, state.term);
   writeUint64(row, 12, state.commit);
@@ -161,7 +161,7 @@ export function decodeHardStateRow(key: Uint8Array, row: Uint8Array): HardState 
   };
 }
 
-export function configurationRow(key: Uint8Array, configuration: Configuration): Uint8Array {
+export function encodeConfigurationRow(key: Uint8Array, configuration: Configuration): Uint8Array {
   const groups = [configuration.incoming, configuration.outgoing, configuration.learners];
   const row = new Uint8Array(
     CHECKSUM_BYTES + groups.reduce((bytes, group) => bytes + 4 + 8 * group.length, 0),
@@ -199,7 +199,7 @@ export function decodeConfigurationRow(key: Uint8Array, row: Uint8Array): Config
 }
 
 /** Encodes the identity as JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would lose digits. */
-export function identityRow(key: Uint8Array, identity: LogIdentity, format: number): Uint8Array {
+export function encodeIdentityRow(key: Uint8Array, identity: LogIdentity, format: number): Uint8Array {
   const json = JSON.stringify({
     format,
     ...identity,

@@ -97,7 +97,7 @@ export interface LogStorage extends AsyncDisposable {
    *
    * @throws {StorageWriteError}
    */
-  refound(identity: LogIdentity, write: LogWrite): void;
+  changeCluster(identity: LogIdentity, write: LogWrite): void;
   /**
    * Consecutive entries from `from` to `to` (both included). Stops after `bytesMax` bytes of data, but returns at least one entry.
    * Empty if `from` was already removed.

@@ -90,7 +90,7 @@ export class MemoryDisk<Column extends string = string> {
   }
 
   /** Writes succeed again. */
-  mend(): void {
+  stopFailing(): void {
     this.#failing = "no";
   }
 
@@ -103,7 +103,7 @@ export class MemoryDisk<Column extends string = string> {
    * Removes the newest `syncs` (0 to {@link syncedKept}) synced states, like a flipped bit in a write-ahead log. The disk must not
    * be open.
    */
-  rot(syncs: number): void {
+  loseSyncs(syncs: number): void {
     invariant(this.#user === undefined && syncs <= this.#synced.length, "a closed disk loses what it kept", {
       syncs,
       kept: this.#synced.length,

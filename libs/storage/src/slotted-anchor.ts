@@ -33,7 +33,7 @@ const SLOTS = [0, 1] as const;
  * holds the last record that others could rely on.
  */
 export class SlottedAnchor implements Anchor {
-  readonly found: AnchorRecord | undefined;
+  readonly recordAtOpen: AnchorRecord | undefined;
   readonly corruptSlots: number;
   readonly #medium: AnchorMedium;
   #sequence: number;
@@ -52,7 +52,7 @@ export class SlottedAnchor implements Anchor {
         newestRecord = slot.record;
       }
     });
-    this.found = newestRecord;
+    this.recordAtOpen = newestRecord;
     this.corruptSlots = slots.filter(({ kind }) => kind === "damaged").length;
     this.#sequence = sequence;
     this.#nextSlot = newest === 0 ? 1 : 0;

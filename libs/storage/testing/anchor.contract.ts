@@ -31,7 +31,7 @@ export function anchorContract(name: string, newFixture: () => Promise<AnchorFix
     };
     const readRecord = (): AnchorRecord | undefined => {
       using anchor = fixture.open();
-      return anchor.found;
+      return anchor.recordAtOpen;
     };
     const corruptSlots = (): number => {
       using anchor = fixture.open();

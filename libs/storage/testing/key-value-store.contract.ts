@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, randomChance, randomInteger, seededPrng, decodeUtf8, utf8 } from "@quorate/base";
-import { around } from "@quorate/testing";
+import { boundaryValues } from "@quorate/testing";
 import type { KeyValueIterator, KeyValueScanOptions, KeyValueStore } from "../src/key-value-store";
 
 export type ContractColumn = "one" | "two";
@@ -81,7 +81,7 @@ export function keyValueStoreContract(name: string, newFixture: () => Promise<Ke
       });
 
       // Log blocks have 32 KiB, chunks of a scan 512 KiB, and the largest request 1.5 MiB.
-      describe.each(around(2 ** 15, 2 ** 19, 1.5 * 2 ** 20))("rows of %i bytes", (size) => {
+      describe.each(boundaryValues(2 ** 15, 2 ** 19, 1.5 * 2 ** 20))("rows of %i bytes", (size) => {
         it.each([
           ["the key", size, 0],
           ["the value", 1, size - 1],

@@ -1,14 +1,14 @@
 import { randomChance, randomInteger, seededPrng, utf8 } from "@quorate/base";
-import { around } from "@quorate/testing";
+import { boundaryValues } from "@quorate/testing";
 import type { Configuration, Entry, EntryType, HardState, LogIndex, MemberId, Term } from "@quorate/raft";
-import type { LogExpectation, LogFoundation } from "../src/key-value-log-storage";
+import type { ExpectedLogOwner, LogBootstrap } from "../src/key-value-log-storage";
 import type { LogColumn } from "../src/log-rows";
 import type { LogIdentity, LogStorage, LogWrite } from "../src/log-storage";
 
 /** A directory or disk for the log of one member. */
 export interface LogStorageFixture {
-  create(bootstrap: LogFoundation): Promise<LogStorage>;
-  open(expected?: LogExpectation, options?: { readonly tailBytesMax: number }): Promise<LogStorage>;
+  create(bootstrap: LogBootstrap): Promise<LogStorage>;
+  open(expected?: ExpectedLogOwner, options?: { readonly tailBytesMax: number }): Promise<LogStorage>;
   /** Changes one byte of a row, or deletes the row. The log must be closed. */
   corrupt(column: LogColumn, key: Uint8Array, how: "flip" | "delete"): Promise<void>;
 }
@@ -134,7 +134,7 @@ export function logStorageContract(name: string, newFixture: () => Promise<LogSt
       };
       const hardState = { term: 2 as Term, vote: identity.memberId, commit: index(3) };
 
-      log.refound(successor, { truncateFrom: undefined, entries: [createEntry(3, 2, "alone")], hardState });
+      log.changeCluster(successor, { truncateFrom: undefined, entries: [createEntry(3, 2, "alone")], hardState });
       await reopen();
 
       expect(log.start).toMatchObject({ identity: successor, hardState });
@@ -154,7 +154,7 @@ export function logStorageContract(name: string, newFixture: () => Promise<LogSt
 
     // Log blocks have 32 KiB, chunks of a scan 512 KiB, and the largest batch of requests 1 MiB.
     it("returns entries of every size, also after a restart", async () => {
-      const sizes = [0, 1, ...around(2 ** 15, 2 ** 19, 2 ** 20)];
+      const sizes = [0, 1, ...boundaryValues(2 ** 15, 2 ** 19, 2 ** 20)];
       const entries = sizes.map((size, position) => ({
         ...createEntry(position + 1, 1),
         data: new Uint8Array(size).fill(position + 1),

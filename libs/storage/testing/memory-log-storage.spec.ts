@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import { ENTRY_COLUMNS } from "../src/entry-columns";
-import { decodeIdentityRow, identityRow, LOG_FORMAT, META_KEYS, type LogColumn } from "../src/log-rows";
+import { decodeIdentityRow, encodeIdentityRow, LOG_FORMAT, META_KEYS, type LogColumn } from "../src/log-rows";
 import { logStorageContract } from "../testing/log-storage.contract";
 import { MemoryKeyValueStore } from "../src/memory-key-value-store";
 import { MemoryLogDisk, MemoryLogStorage } from "../testing/memory-log-storage";
@@ -96,7 +96,7 @@ describe("a log of format 1", () => {
     disk.crash(0);
     await withRows(disk, (store) => {
       const batch = store.batch();
-      batch.put("meta", META_KEYS.identity, identityRow(META_KEYS.identity, foundation.identity, 1));
+      batch.put("meta", META_KEYS.identity, encodeIdentityRow(META_KEYS.identity, foundation.identity, 1));
       batch.del("meta", META_KEYS.turn);
       batch.write({ sync: true });
     });
@@ -126,7 +126,7 @@ describe("a log of a newer format", () => {
     MemoryLogStorage.create(disk, foundation);
     disk.crash(0);
     await withRows(disk, (store) => {
-      const row = identityRow(META_KEYS.identity, foundation.identity, LOG_FORMAT + 1);
+      const row = encodeIdentityRow(META_KEYS.identity, foundation.identity, LOG_FORMAT + 1);
       const batch = store.batch();
       batch.put("meta", META_KEYS.identity, row);
       batch.write({ sync: true });

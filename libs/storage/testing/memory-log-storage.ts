@@ -3,8 +3,8 @@ import type { EntryId, HardState } from "@quorate/raft";
 import {
   KeyValueLogStorage,
   type KeyValueLogStorageOptions,
-  type LogExpectation,
-  type LogFoundation,
+  type ExpectedLogOwner,
+  type LogBootstrap,
 } from "../src/key-value-log-storage";
 import { ENTRY_COLUMNS } from "../src/entry-columns";
 import {
@@ -77,7 +77,7 @@ type MemoryLogOptions = Partial<Omit<KeyValueLogStorageOptions, "location">>;
  */
 export const MemoryLogStorage = {
   /** Creates the log of a new member on `disk`. @throws {StorageIdentityError} It already holds a member. */
-  create(disk: MemoryLogDisk, bootstrap: LogFoundation, options: MemoryLogOptions = {}): LogStorage {
+  create(disk: MemoryLogDisk, bootstrap: LogBootstrap, options: MemoryLogOptions = {}): LogStorage {
     return closeOnError(new MemoryKeyValueStore(disk), (store) =>
       KeyValueLogStorage.create(
         { location: LOCATION, tailBytesMax: TAIL_BYTES_MAX, ...options },
@@ -92,7 +92,7 @@ export const MemoryLogStorage = {
    *
    * @throws {StorageIdentityError} The disk is empty or belongs to another member.
    */
-  open(disk: MemoryLogDisk, expected?: LogExpectation, options: MemoryLogOptions = {}): LogStorage {
+  open(disk: MemoryLogDisk, expected?: ExpectedLogOwner, options: MemoryLogOptions = {}): LogStorage {
     return closeOnError(new MemoryKeyValueStore(disk), (store) =>
       KeyValueLogStorage.open({ location: LOCATION, tailBytesMax: TAIL_BYTES_MAX, ...options }, store, expected),
     );

@@ -1,7 +1,7 @@
 // Wraps an OTLP exporter of the SDK, to report the items that a collector rejects in a partial success. The SDK reports that only to its diagnostic log.
 import { diag, DiagLogLevel } from "@opentelemetry/api";
 import { printable } from "@quorate/base";
-import type { ExportNotice } from "./export-failures";
+import type { PartialSuccess } from "./export-failures";
 import { exporterOptions, type ExporterOptions } from "./exporter-options";
 import type { Collector } from "./otlp-settings";
 
@@ -23,7 +23,7 @@ export class CollectorExporter<Items, Result> implements Exporter<Items, Result>
   constructor(
     create: (options: ExporterOptions) => Exporter<Items, Result>,
     private readonly collector: Collector,
-    private readonly notify: (notice: ExportNotice) => void,
+    private readonly notify: (notice: PartialSuccess) => void,
   ) {
     const ignore = (): void => undefined;
     const warn = (message: string, json: unknown): void => {
@@ -63,6 +63,6 @@ export class CollectorExporter<Items, Result> implements Exporter<Items, Result>
       `${fields.errorMessage ?? ""}`,
     );
     if (count > 0 || message !== "")
-      this.notify({ count, reason: printable(message.slice(0, MESSAGE_LENGTH_MAX)) });
+      this.notify({ rejectedCount: count, reason: printable(message.slice(0, MESSAGE_LENGTH_MAX)) });
   }
 }

@@ -3,12 +3,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { TracerProvider, type SpanProcessor } from "@opentelemetry/sdk-trace";
 import { MetricRegistry } from "./metrics/metric-registry";
-import { contained, onTelemetryFailure, telemetryFailed } from "./contain";
+import { guardTelemetry, onTelemetryFailure, telemetryFailed } from "./contain";
 import { flushLogs } from "./logger";
 import { startLog } from "./start-log";
 import { otlpSettings } from "./otlp-settings";
 import { SdkTracer } from "./sdk-tracer";
-import { spanQueue } from "./span-queue";
+import { createSpanQueue } from "./span-queue";
 
 function bug(): never {
   throw new Error("bug");
@@ -26,7 +26,7 @@ describe("an exception in telemetry", () => {
 
   it("is thrown again where nobody would hear of it", () => {
     onTelemetryFailure(undefined);
-    expect(() => contained("metrics", bug)).toThrow("bug");
+    expect(() => guardTelemetry("metrics", bug)).toThrow("bug");
   });
 
   it("is logged by a service at a limited rate, even if each has another text", () => {
@@ -62,7 +62,7 @@ describe("an exception in telemetry", () => {
   it("counts the spans of an exporter that throws as dropped", async () => {
     const { traces } = otlpSettings({ service: "", instance: "" }, { OTEL_TRACES_EXPORTER: "otlp" });
     const dropped = jest.fn();
-    const queue = spanQueue({ export: bug, shutdown: () => Promise.resolve() }, traces!.batching, dropped);
+    const queue = createSpanQueue({ export: bug, shutdown: () => Promise.resolve() }, traces!.batching, dropped);
     tracerWith(queue).startRequest("call", undefined)!.end();
     await expect(queue.shutdown()).rejects.toThrow("bug");
     expect(dropped.mock.calls).toEqual([[1, expect.any(Error)]]);

@@ -22,7 +22,7 @@ export function telemetryFailed(part: TelemetryPart, error: unknown): undefined 
 }
 
 /** Runs telemetry code, and returns its result, or `undefined` if it throws. Code that runs for every request uses its own `try` instead, to save the closure. */
-export function contained<T>(part: TelemetryPart, observe: () => T): T | undefined {
+export function guardTelemetry<T>(part: TelemetryPart, observe: () => T): T | undefined {
   try {
     return observe();
   } catch (error) {

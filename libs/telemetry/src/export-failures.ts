@@ -8,8 +8,8 @@ const WARNING_INTERVAL_MS = 10 * 60_000;
 const FAILING_MS = 60_000;
 
 /** The `partial_success` of an OTLP response. If nothing was rejected, it is only a warning from the collector. */
-export interface ExportNotice {
-  readonly count: number;
+export interface PartialSuccess {
+  readonly rejectedCount: number;
   readonly reason: string;
 }
 
@@ -29,11 +29,11 @@ export class ExportFailures {
     this.#warn(`cannot export ${signal} to the collector`, url, { reason });
   }
 
-  reportPartialSuccess(signal: Signal, url: string, partialSuccess: ExportNotice): void {
+  reportPartialSuccess(signal: Signal, url: string, partialSuccess: PartialSuccess): void {
     const { reason } = partialSuccess;
-    this.dropped[signal] += partialSuccess.count;
-    const verb = partialSuccess.count === 0 ? "warns about" : "has rejected some of";
-    this.#warn(`the collector ${verb} the ${signal}`, url, { rejected: partialSuccess.count, reason });
+    this.dropped[signal] += partialSuccess.rejectedCount;
+    const verb = partialSuccess.rejectedCount === 0 ? "warns about" : "has rejected some of";
+    this.#warn(`the collector ${verb} the ${signal}`, url, { rejected: partialSuccess.rejectedCount, reason });
   }
 
   isFailing(url: string): boolean {

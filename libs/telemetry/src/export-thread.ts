@@ -1,14 +1,14 @@
 // Exports logs and metrics from a worker thread. The last lines of a log say why its process exits, and most exits are immediate: after a broken invariant the event loop must not run again. So another thread exports, and the exiting thread blocks briefly until that one is done. The thread also keeps the encoding of metrics away from Raft and from requests.
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import type { ExportFailures, ExportNotice } from "./export-failures";
+import type { ExportFailures, PartialSuccess } from "./export-failures";
 import type { LogDestination } from "./logger";
-import type { MetricPage } from "./metric-export";
+import type { MetricSnapshot } from "./metric-export";
 import type { OtlpSettings } from "./otlp-settings";
 
 export type ExportRequest =
   | { readonly kind: "line"; readonly line: string }
-  | { readonly kind: "metrics"; readonly page: MetricPage }
+  | { readonly kind: "metrics"; readonly snapshot: MetricSnapshot }
   /** The thread sets `begun` at once, and `done` when it has sent everything. */
   | { readonly kind: "flush"; readonly begun: Int32Array; readonly done: Int32Array };
 
@@ -20,9 +20,9 @@ export interface ExportOutcome {
   readonly failure: string | undefined;
 }
 
-export interface ThreadNotice {
+export interface PartialSuccessMessage {
   readonly signal: ExportOutcome["signal"];
-  readonly notice: ExportNotice;
+  readonly notice: PartialSuccess;
 }
 
 /** The limit on the total length of the log lines that are queued for the collector, in characters. */
@@ -48,7 +48,7 @@ export class ExportThread implements LogDestination {
     // In a bundle, `__dirname` is the directory of the program.
     const entry = join(__dirname, "threads", "otlp-thread.js");
     this.#worker = new Worker(entry, { name: "otlp", workerData: settings, resourceLimits: WORKER_HEAP_LIMITS })
-      .on("message", (message: ExportOutcome | ThreadNotice) => {
+      .on("message", (message: ExportOutcome | PartialSuccessMessage) => {
         if ("notice" in message)
           failures.reportPartialSuccess(message.signal, settings[message.signal]!.collector.url, message.notice);
         else this.#onExportFinished(message);
@@ -76,8 +76,8 @@ export class ExportThread implements LogDestination {
     this.#post({ kind: "line", line });
   }
 
-  sendMetrics(snapshot: MetricPage): void {
-    this.#post({ kind: "metrics", page: snapshot });
+  sendMetrics(snapshot: MetricSnapshot): void {
+    this.#post({ kind: "metrics", snapshot });
   }
 
   /** Blocks until everything is sent, or until a timeout. Call it only when the process exits. */

@@ -2,7 +2,7 @@ import { Agent, type AgentOptions } from "node:http";
 import { Agent as HttpsAgent, type RequestOptions } from "node:https";
 import type { Duplex } from "node:stream";
 import { connect, type ConnectionOptions } from "node:tls";
-import { asError, hideQuotedCredentials, throughProxy } from "@quorate/base";
+import { asError, hideQuotedCredentials, proxyAgentOptions } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import type { Collector } from "./otlp-settings";
 
@@ -27,7 +27,7 @@ export function exporterOptions(collector: Collector): ExporterOptions {
 
 function agentOptions({ timeoutMs, proxy }: Collector): AgentOptions {
   // The agent needs a timeout, because the SDK's own starts only once the connection is established.
-  return { keepAlive: true, timeout: timeoutMs, ...throughProxy(proxy) };
+  return { keepAlive: true, timeout: timeoutMs, ...proxyAgentOptions(proxy) };
 }
 
 /** Says why an export has failed. It leaves out the collector's response text, which may echo a secret header. */

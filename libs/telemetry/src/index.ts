@@ -1,4 +1,4 @@
-export { contained, onTelemetryFailure, telemetryFailed, type TelemetryPart } from "./contain";
+export { guardTelemetry, onTelemetryFailure, telemetryFailed, type TelemetryPart } from "./contain";
 export { EXPORT_FAILURES } from "./export-failures";
 export { instanceId } from "./instance-id";
 export { droppedLogLines } from "./log-output";
@@ -20,7 +20,7 @@ export {
   type Labels,
   type Sample,
 } from "./metrics/metric-registry";
-export { openFilesMax, PROCESS_FILES, openFileCount } from "./metrics/open-files";
+export { openFilesMax, FILE_DESCRIPTORS, openFileCount } from "./metrics/open-files";
 export { startLog } from "./start-log";
 export { startTracing, type Tracing } from "./start-tracing";
 export * from "./trace-context";

@@ -38,12 +38,12 @@ export class LogOutput {
 
   /**
    * @param target A path or a file descriptor.
-   * @param recovered Called when lines can be written again, after some were dropped.
+   * @param onRecovered Called when lines can be written again, after some were dropped.
    * @throws {NodeJS.ErrnoException} The file can't be opened.
    */
   constructor(
     target: string | number,
-    private readonly recovered: (dropped: number) => void,
+    private readonly onRecovered: (dropped: number) => void,
   ) {
     const descriptor = typeof target === "number" ? target : openSync(target, "a");
     this.#isFile = fstatSync(descriptor).isFile();
@@ -100,7 +100,7 @@ export class LogOutput {
     this.#isBusy = false;
     const dropped = this.#dropped;
     this.#dropped = 0;
-    if (dropped > 0) this.recovered(dropped);
+    if (dropped > 0) this.onRecovered(dropped);
   }
 }
 

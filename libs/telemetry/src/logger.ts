@@ -38,7 +38,7 @@ export interface LoggerOptions {
    */
   readonly outputs?: readonly string[];
   /** A second destination that also gets each line, always as JSON. */
-  readonly copy?: LogDestination | undefined;
+  readonly mirror?: LogDestination | undefined;
 }
 
 export interface LogDestination {
@@ -76,7 +76,7 @@ export function createLogger(options: LoggerOptions, destination?: LogDestinatio
   const stream = createLogStream(options, destination, (lines) =>
     logger.warn("the log could not be written, and lines were dropped", { lines }),
   );
-  const { copy: mirror } = options;
+  const { mirror } = options;
   const logger: Logger = new PinoLogger(
     pino(settings, mirror === undefined ? stream : teeStreams([stream, mirror])),
     repeats,

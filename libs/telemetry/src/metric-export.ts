@@ -6,7 +6,7 @@ import { telemetryFailed } from "./contain";
 export type MetricSource = (done: (text: string) => void) => void;
 
 /** The text of `/metrics` at one moment. */
-export interface MetricPage {
+export interface MetricSnapshot {
   readonly text: string;
   /** When the metrics were read, in milliseconds since 1970. */
   readonly readAt: number;
@@ -15,10 +15,10 @@ export interface MetricPage {
 /** How long a stopping service waits for the last read of its metrics. A gateway queries its member, which may be down. */
 const FINAL_READ_TIMEOUT_MS = 200;
 
-let send: ((snapshot: MetricPage) => void) | undefined;
+let send: ((snapshot: MetricSnapshot) => void) | undefined;
 let currentSource: MetricSource | undefined;
 
-export function startMetricExport(intervalMs: number, sendSnapshot: (snapshot: MetricPage) => void): void {
+export function startMetricExport(intervalMs: number, sendSnapshot: (snapshot: MetricSnapshot) => void): void {
   send = sendSnapshot;
   let sourceBeingRead: MetricSource | undefined;
   const tick = (): void => {

@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { RepeatedLines, REPEATS_MS } from "./repeated-lines";
+import { RepeatedLines, SUMMARY_INTERVAL_MS } from "./repeated-lines";
 
 function log() {
   const time = new VirtualTime();
@@ -19,7 +19,7 @@ describe("RepeatedLines", () => {
       if (at === 10) write("advice");
       time.advance(500);
     }
-    time.advance(REPEATS_MS);
+    time.advance(SUMMARY_INTERVAL_MS);
     write("feed changed");
     const three = Array(3).fill("feed changed");
     expect(lines).toEqual([...three, "advice", "feed changed ×117", "feed changed ×120", "feed changed"]);
@@ -28,7 +28,7 @@ describe("RepeatedLines", () => {
   it("limits a warning whose facts always differ", () => {
     const { time, lines, write } = log();
     for (let at = 0; at < 5000; at += 1) write(`denied ${at}`, "denied");
-    time.advance(REPEATS_MS);
+    time.advance(SUMMARY_INTERVAL_MS);
     expect([lines.length, lines.at(-1)]).toEqual([101, "denied 4999 ×4900"]);
   });
 });

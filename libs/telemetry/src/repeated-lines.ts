@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 
 /** A line that keeps repeating is written once in this interval, with its count. */
-export const REPEATS_MS = 60_000;
+export const SUMMARY_INTERVAL_MS = 60_000;
 /** How many equal lines are written before further ones are suppressed. */
 const EQUAL_LINES_MAX = 3;
 /** How many warnings with the same message are written, even with different fields. A client can cause some warnings with ever new fields. */
@@ -11,7 +11,7 @@ const LINES_MAX = 1000;
 
 interface Repeats {
   /** The number of lines that may still be written. */
-  room: number;
+  allowance: number;
   /** The number of lines that were suppressed. */
   count: number;
   /** Writes the last suppressed line, with the number of repeats. */
@@ -50,19 +50,19 @@ export class RepeatedLines {
   }
 
   #count(key: string, allowance: number, write: Repeats["write"]): boolean {
-    const repeats = this.#repeats.get(key) ?? { room: allowance, count: 0, write: undefined };
-    if (repeats.room === 0) {
+    const repeats = this.#repeats.get(key) ?? { allowance, count: 0, write: undefined };
+    if (repeats.allowance === 0) {
       this.#repeats.delete(key);
-      this.#repeats.set(key, { room: 0, count: repeats.count + 1, write });
+      this.#repeats.set(key, { allowance: 0, count: repeats.count + 1, write });
       return true;
     }
-    repeats.room -= 1;
+    repeats.allowance -= 1;
     if (this.#repeats.size < LINES_MAX || allowance === WARNINGS_MAX) this.#repeats.set(key, repeats);
     return false;
   }
 
   #summarizeLater(): void {
-    this.clock.setTimer(REPEATS_MS, () => {
+    this.clock.setTimer(SUMMARY_INTERVAL_MS, () => {
       this.summarize();
       if (this.#repeats.size > 0) this.#summarizeLater();
     });

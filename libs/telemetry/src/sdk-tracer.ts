@@ -9,7 +9,7 @@ import {
   type SpanContext,
   type Tracer as ApiTracer,
 } from "@opentelemetry/api";
-import { contained, telemetryFailed } from "./contain";
+import { guardTelemetry, telemetryFailed } from "./contain";
 import type { Sampler } from "./sampling";
 import { formatTraceContext, traceIdsOf, type TraceContext } from "./trace-context";
 import type { Span, SpanAttributes, SpanOptions, Tracer } from "./tracer";
@@ -46,7 +46,7 @@ export class SdkTracer implements Tracer {
     options?: SpanOptions,
   ): Span | undefined {
     if (parent === undefined || traceIdsOf(parent)?.sampled !== true) return undefined;
-    return contained("tracing", () => this.#start(name, parent, attributes, options));
+    return guardTelemetry("tracing", () => this.#start(name, parent, attributes, options));
   }
 
   #start(
@@ -82,7 +82,7 @@ class SdkSpan implements Span {
   }
 
   setAttribute(name: string, value: string | number | boolean): void {
-    contained("tracing", () => this.#span.setAttribute(name, value));
+    guardTelemetry("tracing", () => this.#span.setAttribute(name, value));
   }
 
   fail(error: unknown): void {
@@ -102,7 +102,7 @@ class SdkSpan implements Span {
   end(): void {
     if (this.#ended) return; // the SDK would log a warning
     this.#ended = true;
-    contained("tracing", () => this.#span.end());
+    guardTelemetry("tracing", () => this.#span.end());
   }
 }
 

@@ -1,6 +1,6 @@
 import { TracerProvider, type SpanExporter } from "@opentelemetry/sdk-trace";
 import { otlpSettings } from "./otlp-settings";
-import { spanQueue } from "./span-queue";
+import { createSpanQueue } from "./span-queue";
 
 describe("spanQueue", () => {
   it("keeps 2048 spans for a collector that hangs, and counts those that it loses", async () => {
@@ -11,7 +11,7 @@ describe("spanQueue", () => {
     };
     const { traces } = otlpSettings({ service: "", instance: "" }, { OTEL_TRACES_EXPORTER: "otlp" });
     let dropped = 0;
-    const queue = spanQueue(exporter, traces!.batching, (count) => (dropped += count));
+    const queue = createSpanQueue(exporter, traces!.batching, (count) => (dropped += count));
     const tracer = new TracerProvider({ spanProcessors: [queue] }).getTracer("test");
     for (let at = 0; at < 3000; at += 1) tracer.startSpan("call").end();
     expect(dropped).toBe(3000 - 2048);

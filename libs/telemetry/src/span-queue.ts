@@ -7,7 +7,7 @@ import type { Batching } from "./otlp-settings";
 const EXPORT_FAILED = 1;
 
 /** Sends spans in batches, and reports those that are lost. The SDK's own queue drops them without a count. */
-export function spanQueue(
+export function createSpanQueue(
   exporter: SpanExporter,
   batching: Batching,
   onDropped: (count: number, error?: Error) => void,

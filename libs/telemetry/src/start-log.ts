@@ -19,7 +19,7 @@ export function startLog(options: LoggerOptions, dataDir?: string): Logger {
   const settings = otlpSettings({ service, instance: instanceId(options.name, dataDir) }, process.env);
   const { traces, metrics, logs } = settings;
   const thread = (logs ?? metrics) && new ExportThread(settings, EXPORT_FAILURES);
-  const logger = createLogger({ ...options, copy: logs && thread });
+  const logger = createLogger({ ...options, mirror: logs && thread });
   logger.info(`Quorate ${QUORATE_BUILD} starts`);
   // This is a warning and no error, because warnings are rate-limited even if each has different fields.
   onTelemetryFailure((part, error) =>

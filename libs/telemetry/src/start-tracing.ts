@@ -30,7 +30,7 @@ export function startTracing(name: ProcessName, env: Variables, random: () => nu
   const { tracer, shutdown } = loadTracing().startSpanExport(traces, resource, {
     sampler: createSamplerLeniently(env, random),
     failures: EXPORT_FAILURES,
-    metBug: telemetryFailureListener(),
+    onFailure: telemetryFailureListener(),
   });
   let stopped: Promise<void> | undefined;
   return { tracer, shutdown: () => (stopped ??= withShutdownTimeout(shutdown(), traces.collector.url)) };

@@ -9,20 +9,20 @@ import { exportFailureText } from "./exporter-options";
 import type { BatchedSignal, OtlpSettings } from "./otlp-settings";
 import type { Sampler } from "./sampling";
 import { SdkTracer } from "./sdk-tracer";
-import { spanQueue } from "./span-queue";
+import { createSpanQueue } from "./span-queue";
 import type { Tracer } from "./tracer";
 import { QUORATE_VERSION } from "./version";
 
 interface SpanExportDependencies {
   readonly sampler: Sampler;
   readonly failures: ExportFailures;
-  readonly metBug: TelemetryFailureListener | undefined;
+  readonly onFailure: TelemetryFailureListener | undefined;
 }
 
 export function startSpanExport(
   { collector, batching }: BatchedSignal,
   resource: OtlpSettings["resource"],
-  { sampler, failures, metBug: onFailure }: SpanExportDependencies,
+  { sampler, failures, onFailure }: SpanExportDependencies,
 ): { readonly tracer: Tracer; readonly shutdown: () => Promise<void> } {
   onTelemetryFailure(onFailure);
   const exporter = new CollectorExporter(
@@ -30,7 +30,7 @@ export function startSpanExport(
     collector,
     (notice) => failures.reportPartialSuccess("traces", collector.url, notice),
   );
-  const queue = spanQueue(exporter, batching, (count, error) => {
+  const queue = createSpanQueue(exporter, batching, (count, error) => {
     failures.dropped.traces += count;
     if (error !== undefined) failures.report("traces", collector.url, exportFailureText(error, collector));
   });

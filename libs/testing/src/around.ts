@@ -1,4 +1,4 @@
 /** Returns each limit together with the numbers just below and above it, where mistakes are most likely. */
-export function around(...limits: readonly number[]): number[] {
+export function boundaryValues(...limits: readonly number[]): number[] {
   return limits.flatMap((limit) => [limit - 1, limit, limit + 1]);
 }

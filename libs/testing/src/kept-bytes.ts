@@ -1,11 +1,11 @@
 /** Returns the memory that these views keep alive: the full size of each underlying buffer. */
-export function bytesKeptBy(views: readonly Uint8Array[]): number {
+export function retainedBufferBytes(views: readonly Uint8Array[]): number {
   let bytes = 0;
   for (const { byteLength } of new Set(views.map(({ buffer }) => buffer))) bytes += byteLength;
   return bytes;
 }
 
 /** Uses up a slab of Node's `Buffer` pool with garbage, as a quiet member does between two writes. */
-export function useUpPool(): void {
+export function exhaustBufferPool(): void {
   for (let part = 0; part < 4; part += 1) Buffer.allocUnsafe(Buffer.poolSize / 4);
 }

@@ -56,7 +56,7 @@ export async function startNatsServer(options: NatsServerOptions = {}): Promise<
         if (line.endsWith("Server is ready")) ready.resolve();
       },
     }),
-    exited: ({ how }) => void ready.reject(new Error(`Cannot start nats-server: ${how}\n${log}`)),
+    exited: ({ reason: how }) => void ready.reject(new Error(`Cannot start nats-server: ${how}\n${log}`)),
   });
   const server: NatsServer = {
     url: `nats://127.0.0.1:${port}`,

@@ -24,7 +24,7 @@ const CHAIN_LENGTH_MAX = 10;
  *
  * @param presented The certificates that the peer has presented, the leaf first.
  */
-export function hasPlainChain(
+export function isChainAcceptedByEtcd(
   presented: readonly X509Certificate[],
   trusted: readonly X509Certificate[],
   role: TlsRole,
@@ -89,6 +89,6 @@ function pathLengthOf({ extensions }: CertificateFields): number {
   const value = extensions.get(BASIC_CONSTRAINTS)?.value;
   if (value === undefined) return Infinity;
   const constraints = new DerReader(value).enter(DER.sequence);
-  if (constraints.next === DER.boolean) constraints.read(DER.boolean);
-  return constraints.next === undefined ? Infinity : parseInt(constraints.readHex(DER.integer), 16);
+  if (constraints.nextTag === DER.boolean) constraints.read(DER.boolean);
+  return constraints.nextTag === undefined ? Infinity : parseInt(constraints.readHex(DER.integer), 16);
 }

@@ -20,18 +20,18 @@ const EXTENSIONS_TAG = 0xa3;
  */
 export function parseCertificateFields({ raw }: X509Certificate): CertificateFields {
   const fields = new DerReader(raw).enter(DER.sequence).enter(DER.sequence);
-  const isVersion1 = fields.next !== VERSION_TAG;
+  const isVersion1 = fields.nextTag !== VERSION_TAG;
   if (!isVersion1) fields.read(VERSION_TAG);
   fields.read(DER.integer); // serial number
   const signatureAlgorithm = fields.enter(DER.sequence).readHex(DER.objectId);
   const issuer = fields.readHex(DER.sequence);
-  while (fields.next !== undefined && fields.next !== EXTENSIONS_TAG) fields.read(fields.next);
+  while (fields.nextTag !== undefined && fields.nextTag !== EXTENSIONS_TAG) fields.read(fields.nextTag);
   const extensions = new Map<string, { readonly isCritical: boolean; readonly value: Uint8Array }>();
-  const list = fields.next === undefined ? undefined : fields.enter(EXTENSIONS_TAG).enter(DER.sequence);
-  while (list?.next !== undefined) {
+  const list = fields.nextTag === undefined ? undefined : fields.enter(EXTENSIONS_TAG).enter(DER.sequence);
+  while (list?.nextTag !== undefined) {
     const extension = list.enter(DER.sequence);
     const id = extension.readHex(DER.objectId);
-    const isCritical = extension.next === DER.boolean && extension.read(DER.boolean)[0] !== 0;
+    const isCritical = extension.nextTag === DER.boolean && extension.read(DER.boolean)[0] !== 0;
     extensions.set(id, { isCritical, value: extension.read(DER.octetString) });
   }
   return { issuer, signatureAlgorithm, isVersion1, extensions };

@@ -33,7 +33,7 @@ export interface Certificates {
 export type ReadFile = (path: string) => Buffer;
 
 // eslint-disable-next-line quorate/no-blocking-calls -- for the start; `TlsFileWatch` reads replaced files
-export const readNow: ReadFile = (path) => readSmallFile(path);
+export const readBlocking: ReadFile = (path) => readSmallFile(path);
 
 /** A file can't be read, or certificate and key don't match. */
 export class TlsFilesError extends Error {
@@ -63,7 +63,7 @@ const ENCRYPTED_KEY = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: *4, *EN
  *
  * @throws {TlsFilesError}
  */
-export function readCertificates(files: CertificateFiles, read = readNow): Certificates {
+export function readCertificates(files: CertificateFiles, read = readBlocking): Certificates {
   const { cert, key, trustedCa, flags = CLIENT_PORT_FLAGS } = files;
   return {
     ...(cert !== undefined && key !== undefined && readPair(cert, key, flags, read)),

@@ -23,7 +23,7 @@ export class DerReader {
   constructor(private readonly bytes: Uint8Array) {}
 
   /** The tag of the next value, or `undefined` at the end. */
-  get next(): number | undefined {
+  get nextTag(): number | undefined {
     return this.bytes[this.#offset];
   }
 
@@ -35,7 +35,7 @@ export class DerReader {
   read(tag: number): Uint8Array {
     let length = this.bytes[this.#offset + 1];
     let start = this.#offset + 2;
-    if (this.next !== tag || length === undefined) throw new DerError("a value is missing");
+    if (this.nextTag !== tag || length === undefined) throw new DerError("a value is missing");
     if (length >= 0x80) {
       const end = start + (length & 0x7f);
       if (end === start || end > start + 4) throw new DerError("a length is invalid");

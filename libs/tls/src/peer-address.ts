@@ -14,7 +14,7 @@ const SYSTEM_RESOLVER: NameLookups = {
 };
 
 /** Returns whether subjectAltName has a DNS name or an IP address. */
-export function namesHosts({ subjectAltName = "" }: X509Certificate): boolean {
+export function hasHostNames({ subjectAltName = "" }: X509Certificate): boolean {
   return /(?:^|, )(?:DNS|IP Address):/.test(subjectAltName);
 }
 
@@ -27,7 +27,7 @@ export async function isForAddress(
   remoteAddress: string,
   lookups: NameLookups = SYSTEM_RESOLVER,
 ): Promise<boolean> {
-  if (!namesHosts(certificate) || isForHost(certificate, remoteAddress)) return true;
+  if (!hasHostNames(certificate) || isForHost(certificate, remoteAddress)) return true;
   const address = remoteAddress.replace(/%.*/, "");
   // Node escapes the commas inside a name.
   const names = certificate

@@ -54,18 +54,18 @@ export function readRevocations(file: Uint8Array): Revocations {
  */
 function readList(der: Uint8Array, serialsByIssuer: Map<string, Set<string>>): Date | undefined {
   const list = new DerReader(der).enter(SEQUENCE).enter(SEQUENCE);
-  if (list.next === INTEGER) list.read(INTEGER); // version
+  if (list.nextTag === INTEGER) list.read(INTEGER); // version
   list.read(SEQUENCE); // signature algorithm
   const issuer = list.readHex(SEQUENCE);
   const serials = serialsByIssuer.getOrInsert(issuer, new Set());
-  list.read(list.next === UTC_TIME ? UTC_TIME : GENERALIZED_TIME); // thisUpdate
+  list.read(list.nextTag === UTC_TIME ? UTC_TIME : GENERALIZED_TIME); // thisUpdate
   const nextUpdate =
-    list.next === UTC_TIME || list.next === GENERALIZED_TIME
-      ? readTime(list.next, list.read(list.next))
+    list.nextTag === UTC_TIME || list.nextTag === GENERALIZED_TIME
+      ? readTime(list.nextTag, list.read(list.nextTag))
       : undefined;
-  if (list.next !== SEQUENCE) return nextUpdate; // nothing is revoked
+  if (list.nextTag !== SEQUENCE) return nextUpdate; // nothing is revoked
   const revoked = list.enter(SEQUENCE);
-  while (revoked.next !== undefined) serials.add(formatSerial(revoked.enter(SEQUENCE).read(INTEGER)));
+  while (revoked.nextTag !== undefined) serials.add(formatSerial(revoked.enter(SEQUENCE).read(INTEGER)));
   return nextUpdate;
 }
 

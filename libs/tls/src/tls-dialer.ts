@@ -2,9 +2,9 @@ import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { connect, getCACertificates, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { isForHost, isForServer } from "./host-names";
-import { systemAuthorities, TlsGuard, type TlsGuardDependencies, type TlsGuardOptions } from "./tls-guard";
+import { systemAuthorities, TlsVerifier, type TlsVerifierDependencies, type TlsVerifierOptions } from "./tls-guard";
 
-export interface TlsDialerOptions extends TlsGuardOptions {
+export interface TlsDialerOptions extends TlsVerifierOptions {
   /** How the server is verified. A "member" needs its host in subjectAltName. A "server" may have it in its common name, and may be signed by one of Node's bundled CAs. "any-host" needs only a valid certificate. With "anybody", the connection is encrypted but not verified. */
   readonly expects: "member" | "server" | "any-host" | "anybody";
 }
@@ -21,17 +21,17 @@ type Target = Pick<ConnectionOptions, "host" | "port" | "path" | "socket" | "ALP
 
 /** Opens connections with TLS. */
 export class TlsDialer {
-  readonly #verifier: TlsGuard;
+  readonly #verifier: TlsVerifier;
 
   /** @throws {TlsFilesError} */
   constructor(
     private readonly options: TlsDialerOptions,
-    dependencies: TlsGuardDependencies,
+    dependencies: TlsVerifierDependencies,
   ) {
     const { files, expects } = options;
     const trustsSystem = files.trustedCa === undefined && expects !== "anybody";
     const ca = trustsSystem && [...systemAuthorities(), ...(expects === "server" ? getCACertificates() : [])];
-    this.#verifier = new TlsGuard(options, dependencies, ca ? { ca: [...new Set(ca)] } : {});
+    this.#verifier = new TlsVerifier(options, dependencies, ca ? { ca: [...new Set(ca)] } : {});
   }
 
   /** Connects to `host`, or to a path or over a socket at which `host` is expected. Write nothing before `connected` is called. If the server's certificate is refused, the socket is destroyed with a {@link ServerRefusedError} instead. */
@@ -64,10 +64,10 @@ export class TlsDialer {
     const { expects } = this.options;
     if (expects === "anybody") return undefined;
     const matchesHost = expects === "member" ? isForHost : isForServer;
-    return this.#verifier.judge(socket, {
+    return this.#verifier.verify(socket, {
       role: "server",
       chainError: socket.authorized ? undefined : String(socket.authorizationError),
-      wrongHost: (certificate: X509Certificate) =>
+      findHostMismatch: (certificate: X509Certificate) =>
         expects === "any-host" || matchesHost(certificate, host)
           ? undefined
           : `its certificate is for ${certificate.subjectAltName ?? "no host"}, not for ${host}`,

@@ -3,7 +3,7 @@ import { stat } from "node:fs/promises";
 import { readSmallFileAsync } from "@quorate/files";
 import {
   readCertificates,
-  readNow,
+  readBlocking,
   readTlsFile,
   type ReadFile,
   type CertificateFiles,
@@ -37,7 +37,7 @@ export class TlsFileWatch {
    *
    * @returns The new contents, for {@link readTlsFiles}, if the files have changed since the last call.
    */
-  async changed(): Promise<ReadFile | undefined> {
+  async readIfChanged(): Promise<ReadFile | undefined> {
     const fingerprints = await Promise.all(this.#paths.map((path) => stat(path).then(fileFingerprint, () => UNREADABLE)));
     if (fingerprints.join() === this.#fingerprint) return undefined;
     this.#fingerprint = fingerprints.join();
@@ -51,7 +51,7 @@ export class TlsFileWatch {
 }
 
 /** @throws {TlsFilesError} */
-export function readTlsFiles(files: TlsFiles, read = readNow): TlsSecrets {
+export function readTlsFiles(files: TlsFiles, read = readBlocking): TlsSecrets {
   const { crl, flags } = files;
   return {
     ...readCertificates(files, read),

@@ -6,17 +6,17 @@ import {
   type SecureVersion,
   type TLSSocket,
 } from "node:tls";
-import { backgroundClock, messageOf, onBeat } from "@quorate/base";
+import { backgroundClock, messageOf, setAlignedTimer } from "@quorate/base";
 import { parseCertificates } from "./certificate-files";
 import { createEtcdSecureContext } from "./secure-context";
-import { hasPlainChain, hasUsage, type TlsRole } from "./certificate-chain";
+import { isChainAcceptedByEtcd, hasUsage, type TlsRole } from "./certificate-chain";
 import { hasAllowedName, findRevoked, type AllowedNames } from "./certificate-checks";
 import type { CertificatePair } from "./issue-certificate";
-import { namesHosts } from "./peer-address";
+import { hasHostNames } from "./peer-address";
 import type { Revocations } from "./revocations";
 import { readTlsFiles, TlsFileWatch, type TlsFiles, type TlsSecrets } from "./tls-files";
 
-export interface TlsGuardOptions {
+export interface TlsVerifierOptions {
   readonly files: TlsFiles;
   /** An in-memory certificate and key, in place of `files.cert` and `files.key`. */
   readonly pair?: CertificatePair | undefined;
@@ -32,7 +32,7 @@ export interface TlsGuardOptions {
   readonly isShortLived?: boolean | undefined;
 }
 
-export interface TlsGuardDependencies {
+export interface TlsVerifierDependencies {
   /** Logs reloaded certificates, and why connections are refused or closed. */
   readonly logger?:
     Record<"info" | "warn", (message: string, fields?: Record<string, unknown>) => void> | undefined;
@@ -51,7 +51,7 @@ export interface TlsPeer {
   /** OpenSSL's code, if it has refused the chain. */
   readonly chainError: string | undefined;
   /** Returns why the certificate is not for the expected server, or `undefined` if it is. */
-  readonly wrongHost?: (certificate: X509Certificate) => string | undefined;
+  readonly findHostMismatch?: (certificate: X509Certificate) => string | undefined;
 }
 
 /** Why the other side is refused, or else its certificate. */
@@ -81,7 +81,7 @@ export function lacksTrustedCa(chainError: string): boolean {
 }
 
 /** Holds the certificates of a listener or of outgoing connections, and verifies the peer's certificate. Replaced files take effect within a second, and connections are closed when their certificate is revoked. */
-export class TlsGuard {
+export class TlsVerifier {
   readonly #fileGroups: readonly { readonly files: TlsFiles; readonly watch: TlsFileWatch }[];
   /** The chain that each open connection has presented. Empty without a CRL. */
   readonly #openConnections = new Map<TLSSocket, readonly X509Certificate[]>();
@@ -95,13 +95,13 @@ export class TlsGuard {
   #reportedExpiredCrl: Revocations | undefined;
 
   /**
-   * @param more Further options of the context. Without `files.trustedCa`, `ca` has the trusted CAs.
+   * @param contextOptions Further options of the context. Without `files.trustedCa`, `ca` has the trusted CAs.
    * @throws {TlsFilesError}
    */
   constructor(
-    private readonly options: TlsGuardOptions,
-    private readonly dependencies: TlsGuardDependencies,
-    private readonly more: SecureContextOptions = {},
+    private readonly options: TlsVerifierOptions,
+    private readonly dependencies: TlsVerifierDependencies,
+    private readonly contextOptions: SecureContextOptions = {},
   ) {
     // Each group of files is reloaded separately, so that a new CRL applies even while a new key is still missing.
     const fileGroups = groupFiles(options.files);
@@ -109,7 +109,7 @@ export class TlsGuard {
     const secrets = fileGroups.map((part) => readTlsFiles(part)).reduce((all, part) => ({ ...all, ...part }), {});
     this.#context = this.#applySecrets({ ...secrets, ...options.pair });
     this.#warnIfCrlExpired();
-    if (fileGroups.length > 0 && options.isShortLived !== true) TlsGuard.#watch(new WeakRef(this));
+    if (fileGroups.length > 0 && options.isShortLived !== true) TlsVerifier.#watch(new WeakRef(this));
   }
 
   /** Returns the context for the next handshake. */
@@ -124,7 +124,7 @@ export class TlsGuard {
   }
 
   /** Verifies the peer's certificate chain. Call it once per socket, because Node gives the chain only to the first caller. */
-  judge(socket: TLSSocket, peer: TlsPeer): TlsVerdict {
+  verify(socket: TLSSocket, peer: TlsPeer): TlsVerdict {
     const chain: X509Certificate[] = [];
     let certificate = socket.getPeerX509Certificate();
     while (certificate !== undefined) {
@@ -142,10 +142,10 @@ export class TlsGuard {
   }
 
   #reasonToRefuse(chain: readonly X509Certificate[], peer: TlsPeer): string | undefined {
-    const { role, chainError, wrongHost: findHostMismatch } = peer;
+    const { role, chainError, findHostMismatch } = peer;
     const [leaf] = chain;
     if (leaf === undefined) return "it has no certificate";
-    if (chainError !== undefined && !hasPlainChain(chain, this.#trusted, role)) {
+    if (chainError !== undefined && !isChainAcceptedByEtcd(chain, this.#trusted, role)) {
       const text =
         chainError === "INVALID_PURPOSE"
           ? `its certificate is not valid for a ${role}`
@@ -154,7 +154,7 @@ export class TlsGuard {
     }
     if (this.options.admitsOnlyServers === true && !hasUsage(leaf, "server"))
       return "its certificate is valid only for clients";
-    if (this.options.admitsOnlyServers === true && !namesHosts(leaf)) return "its certificate names no host";
+    if (this.options.admitsOnlyServers === true && !hasHostNames(leaf)) return "its certificate names no host";
     if (!hasAllowedName(leaf, this.options.allowedNames ?? {})) return "its certificate has no allowed name";
     return findHostMismatch?.(leaf) ?? this.#findRevocation(chain);
   }
@@ -173,15 +173,15 @@ export class TlsGuard {
   }
 
   /** Polls the files. The timer holds only a weak reference, so polling ends when the verifier is garbage-collected. Checks never overlap, however long they take. */
-  static #watch(verifier: WeakRef<TlsGuard>): void {
-    onBeat(
+  static #watch(verifier: WeakRef<TlsVerifier>): void {
+    setAlignedTimer(
       backgroundClock,
       FILE_POLL_MS,
       () =>
         void verifier
           .deref()
           ?.checkFiles()
-          .then(() => TlsGuard.#watch(verifier)),
+          .then(() => TlsVerifier.#watch(verifier)),
     );
   }
 
@@ -189,7 +189,7 @@ export class TlsGuard {
     const { logger } = this.dependencies;
     for (const { files, watch } of this.#fileGroups) {
       try {
-        const read = await watch.changed();
+        const read = await watch.readIfChanged();
         if (read === undefined) continue;
         this.#context = this.#applySecrets({ ...this.#secrets, ...readTlsFiles(files, read) });
         logger?.info("replaced certificate files are in use");
@@ -204,8 +204,8 @@ export class TlsGuard {
 
   #applySecrets(secrets: TlsSecrets): SecureContext {
     const { minVersion, maxVersion, ciphers } = this.options;
-    const { cert, key, ca = this.more.ca } = secrets;
-    const context = createEtcdSecureContext({ ...this.more, cert, key, ca, minVersion, maxVersion, ciphers });
+    const { cert, key, ca = this.contextOptions.ca } = secrets;
+    const context = createEtcdSecureContext({ ...this.contextOptions, cert, key, ca, minVersion, maxVersion, ciphers });
     this.#secrets = secrets;
     this.#trusted = secrets.ca === undefined ? [] : parseCertificates(Buffer.from(secrets.ca.join("")));
     return context;
@@ -243,11 +243,11 @@ export function systemAuthorities(): string[] {
 
 /** Returns the peer's address as log fields. Call it early, because a closed socket no longer has them. */
 export function peerLogFields({ remoteAddress, remotePort }: RemoteAddress): RemoteAddress {
-  return { remoteAddress: withoutMapping(remoteAddress), remotePort };
+  return { remoteAddress: unmapIpv4(remoteAddress), remotePort };
 }
 
 /** Converts an IPv4-mapped address to plain IPv4. A dual-stack socket puts `::ffff:` before an IPv4 address. */
-export function withoutMapping<Address extends string | undefined>(address: Address): Address {
+export function unmapIpv4<Address extends string | undefined>(address: Address): Address {
   return address?.replace(/^::ffff:/, "") as Address;
 }
 

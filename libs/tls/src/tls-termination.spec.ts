@@ -54,7 +54,7 @@ async function serve(options: Partial<TlsOptions> = {}): Promise<void> {
     },
     { now: () => now, opened: (socket) => void socket.end("seen"), logger: { info: log, warn: log } },
   );
-  server = createServer({ allowHalfOpen: true }, (socket) => tls.take(socket)).listen(0, "127.0.0.1");
+  server = createServer({ allowHalfOpen: true }, (socket) => tls.accept(socket)).listen(0, "127.0.0.1");
   await once(server, "listening");
 }
 
@@ -231,11 +231,11 @@ describe("TlsFileWatch", () => {
 
   it("reads files once after a change", async () => {
     const watch = new TlsFileWatch(files());
-    expect(await watch.changed()).toBeUndefined();
+    expect(await watch.readIfChanged()).toBeUndefined();
     install("cert", testCertificate("replacement"));
     install("key", testKey("replacement"));
-    const read = await watch.changed();
-    expect(await watch.changed()).toBeUndefined();
+    const read = await watch.readIfChanged();
+    expect(await watch.readIfChanged()).toBeUndefined();
     rmSync(path("cert"));
     expect(readTlsFiles(files(), read).cert).toEqual(readFileSync(testCertificate("replacement"), "utf8"));
   });
@@ -243,10 +243,10 @@ describe("TlsFileWatch", () => {
   it("reports invalid files once", async () => {
     const watch = new TlsFileWatch(files());
     install("cert", Buffer.from("half a certifi"));
-    const read = await watch.changed();
+    const read = await watch.readIfChanged();
     expect(() => readTlsFiles(files(), read!)).toThrow(TlsFilesError);
-    expect(await watch.changed()).toBeUndefined();
+    expect(await watch.readIfChanged()).toBeUndefined();
     install("cert", testCertificate("server"));
-    expect(await watch.changed()).toBeDefined();
+    expect(await watch.readIfChanged()).toBeDefined();
   });
 });

@@ -7,14 +7,14 @@ import { isForAddress } from "./peer-address";
 import {
   peerLogFields,
   systemAuthorities,
-  TlsGuard,
+  TlsVerifier,
   type RemoteAddress,
-  type TlsGuardDependencies,
-  type TlsGuardOptions,
+  type TlsVerifierDependencies,
+  type TlsVerifierOptions,
   type TlsVerdict,
 } from "./tls-guard";
 
-export interface TlsOptions extends TlsGuardOptions {
+export interface TlsOptions extends TlsVerifierOptions {
   /** Whether clients need a certificate, signed by `files.trustedCa` or else by a CA that the system trusts. */
   readonly clientCertificates: boolean;
   /** Refuses a certificate that is not valid for the address from which the peer connects. etcd does that between members. */
@@ -27,7 +27,7 @@ export interface TlsOptions extends TlsGuardOptions {
   readonly handshakeMs?: number;
 }
 
-export interface TlsDependencies extends TlsGuardDependencies {
+export interface TlsDependencies extends TlsVerifierDependencies {
   /** Returns the time in milliseconds, from any origin. */
   readonly now: () => number;
   /** Gets the decrypted socket after each handshake. */
@@ -43,7 +43,7 @@ interface ServerSocket extends TLSSocket {
 }
 
 /** The default handshake timeout, so that an idle client can't keep a connection open. */
-export const HANDSHAKE_MS = 5000;
+export const HANDSHAKE_TIMEOUT_MS = 5000;
 /** How long a refused client has to read the TLS alert that says why. */
 const ALERT_MS = 1000;
 /** The window for rate-limiting the log of refusals. Within it, each address and reason is logged once, up to `LOGGED_REFUSALS_MAX`. */
@@ -52,7 +52,7 @@ const LOGGED_REFUSALS_MAX = 20;
 
 /** Terminates TLS on accepted connections. */
 export class TlsTermination {
-  readonly #verifier: TlsGuard;
+  readonly #verifier: TlsVerifier;
   readonly #logged = new Set<string>();
   #loggedSince = -Infinity;
 
@@ -62,7 +62,7 @@ export class TlsTermination {
     private readonly dependencies: TlsDependencies,
   ) {
     const { clientCertificates, files } = options;
-    this.#verifier = new TlsGuard(options, dependencies, {
+    this.#verifier = new TlsVerifier(options, dependencies, {
       honorCipherOrder: true,
       // A client presents its chain only in a full handshake, and must not change it later. So renegotiation is off, and with mTLS also session tickets.
       secureOptions:
@@ -78,8 +78,8 @@ export class TlsTermination {
   }
 
   /** Starts a handshake. The connection belongs to this object afterwards. */
-  take(connection: Duplex & RemoteAddress): void {
-    const { clientCertificates, protocols = ["h2", "http/1.1"], handshakeMs = HANDSHAKE_MS } = this.options;
+  accept(connection: Duplex & RemoteAddress): void {
+    const { clientCertificates, protocols = ["h2", "http/1.1"], handshakeMs = HANDSHAKE_TIMEOUT_MS } = this.options;
     const address = peerLogFields(connection);
     const socket = new TLSSocket(connection, {
       isServer: true,
@@ -138,7 +138,7 @@ export class TlsTermination {
 
   #verify(socket: ServerSocket): TlsVerdict {
     const error = socket.ssl.verifyError();
-    return this.#verifier.judge(socket, { role: "client", chainError: error ? String(error.code) : undefined });
+    return this.#verifier.verify(socket, { role: "client", chainError: error ? String(error.code) : undefined });
   }
 
   #logRefusal(address: RemoteAddress, reason: string): void {

@@ -2,7 +2,7 @@ import { duplexPair } from "node:stream";
 import type { TlsRole } from "./certificate-chain";
 import { TlsDialer } from "./tls-dialer";
 import type { TlsFiles } from "./tls-files";
-import type { TlsGuardOptions } from "./tls-guard";
+import type { TlsVerifierOptions } from "./tls-guard";
 import { TlsTermination } from "./tls-termination";
 
 const VERSIONS = { minVersion: "TLSv1.2", maxVersion: "TLSv1.3" } as const;
@@ -18,7 +18,7 @@ const VERSIONS = { minVersion: "TLSv1.2", maxVersion: "TLSv1.3" } as const;
 export async function trialHandshake(
   { cert, key, flags }: TlsFiles,
   role: TlsRole,
-  verifier: Pick<TlsGuardOptions, "files" | "allowedNames">,
+  verifier: Pick<TlsVerifierOptions, "files" | "allowedNames">,
 ): Promise<string | undefined> {
   const owner = { files: { cert, key, flags } };
   const other = { ...verifier, files: { ...verifier.files, ...owner.files } };
@@ -33,7 +33,7 @@ export async function trialHandshake(
       new TlsTermination(
         { ...(isClient ? other : owner), ...VERSIONS, clientCertificates: isClient },
         { now, logger: { info: () => undefined, warn }, opened: () => isClient && resolve(undefined) },
-      ).take(serverEnd);
+      ).accept(serverEnd);
       new TlsDialer(isClient ? { ...owner, expects: "anybody" } : { ...other, expects: "any-host" }, {})
         .connect({ socket: clientEnd }, () => !isClient && resolve(undefined))
         .on("error", (error: Error) => resolve(error.message));

@@ -26,7 +26,7 @@ export interface JwtSettings {
   readonly ttlMs: number;
   /** The key that signs new tokens. `undefined` if this process only verifies tokens. */
   readonly signingKey: Buffer | undefined;
-  readonly checkingKey: Buffer | string;
+  readonly verificationKey: Buffer | string;
 }
 
 const ALGORITHMS: readonly string[] = [
@@ -71,7 +71,7 @@ export function parseJwtSettings(setting: string, read?: (path: string) => Buffe
   const signingKey = privateKey ?? (isSymmetric ? publicKey : undefined);
   const verificationKey = isSymmetric ? signingKey : (publicKey ?? derivePublicKey(privateKey));
   if (verificationKey === undefined) throw new TokenSettingsError("--auth-token: jwt needs priv-key or pub-key");
-  return { paths, algorithm: algorithm as Algorithm, ttlMs, signingKey, checkingKey: verificationKey };
+  return { paths, algorithm: algorithm as Algorithm, ttlMs, signingKey, verificationKey };
 }
 
 /**
@@ -86,7 +86,7 @@ export class JwtTokens implements TokenProvider {
 
   /** @throws {TokenSettingsError} A key doesn't belong to the method, or to the other key. */
   constructor(
-    { algorithm, ttlMs, signingKey, checkingKey: verificationKey }: JwtSettings,
+    { algorithm, ttlMs, signingKey, verificationKey }: JwtSettings,
     private readonly dependencies: Pick<TokenDependencies, "cluster"> = {},
   ) {
     let testToken: string | undefined;

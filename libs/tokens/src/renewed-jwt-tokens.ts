@@ -8,7 +8,7 @@ import type { IssuedToken, TokenDependencies, TokenProvider } from "./token-prov
 const SECRET_BYTES_MIN = 16;
 
 /** JSON Web Tokens whose key files may be rotated. A rotation invalidates the tokens of the old key, because that key may have been stolen. */
-export class RenewedJwtTokens implements TokenProvider {
+export class RotatingJwtTokens implements TokenProvider {
   readonly #initialSettings: JwtSettings;
   #tokens: JwtTokens;
 
@@ -44,9 +44,9 @@ export class RenewedJwtTokens implements TokenProvider {
   }
 
   #applyKeys(contents: readonly Buffer[]): void {
-    const { paths, checkingKey: verificationKey } = this.#initialSettings;
+    const { paths, verificationKey } = this.#initialSettings;
     const settings = parseJwtSettings(this.setting, (path) => contents[paths.indexOf(path)]!);
-    if (settings.checkingKey.length < Math.min(SECRET_BYTES_MIN, verificationKey.length))
+    if (settings.verificationKey.length < Math.min(SECRET_BYTES_MIN, verificationKey.length))
       throw new TokenSettingsError(`--auth-token: the new key has less than ${SECRET_BYTES_MIN} bytes`);
     this.#tokens = new JwtTokens(settings, this.dependencies);
   }

@@ -65,7 +65,7 @@ export class SimpleTokens implements TokenProvider {
   callerOf({ tokenKey }: AuthState, token: string): Caller | undefined {
     const cached = this.#verified.get(token);
     const verified = cached?.tokenKey === tokenKey ? cached : this.#verify(tokenKey, token);
-    if (verified === undefined || this.#uses.hasEnded(verified.id)) return undefined;
+    if (verified === undefined || this.#uses.isRevoked(verified.id)) return undefined;
     const { ttlMs } = this.options;
     const now = this.dependencies.now();
     const unusedMs = now - (this.#uses.lastUsedAt(verified.id) ?? verified.issuedAt);
@@ -74,9 +74,9 @@ export class SimpleTokens implements TokenProvider {
     return verified.caller;
   }
 
-  end({ tokenKey }: AuthState, token: string): boolean {
+  revoke({ tokenKey }: AuthState, token: string): boolean {
     const verified = this.#verify(tokenKey, token);
-    if (verified !== undefined) this.#uses.end(verified.id);
+    if (verified !== undefined) this.#uses.revoke(verified.id);
     return verified !== undefined;
   }
 

@@ -47,7 +47,7 @@ export interface TokenProvider {
    *
    * @returns False if the token is not from this cluster.
    */
-  end?(state: AuthState, token: string): boolean;
+  revoke?(state: AuthState, token: string): boolean;
   /** Returns the token's user, or `undefined` if the token is invalid, has expired or was revoked. */
   callerOf(state: AuthState, token: string): Caller | undefined;
   /** Starts the background work: exchanging the uses of simple tokens with other services, or watching key files. */

@@ -1,6 +1,6 @@
 import { integer, matching, type BrokenRule } from "@quorate/options";
 import { JwtTokens, parseJwtSettings, TokenSettingsError, UnreadableKeyError } from "./jwt-tokens";
-import { RenewedJwtTokens } from "./renewed-jwt-tokens";
+import { RotatingJwtTokens } from "./renewed-jwt-tokens";
 import { SimpleTokens } from "./simple-tokens";
 import type { TokenDependencies, TokenProvider } from "./token-provider";
 
@@ -34,7 +34,7 @@ export function checkTokenSettings({ authToken }: { readonly authToken: string }
     new JwtTokens(parseJwtSettings(authToken));
     return [];
   } catch (error) {
-    if (error instanceof UnreadableKeyError) return [{ allowed: error.message, mayPass: true }];
+    if (error instanceof UnreadableKeyError) return [{ allowed: error.message, isTransient: true }];
     if (error instanceof TokenSettingsError) return [error.message];
     throw error;
   }
@@ -47,5 +47,5 @@ export function newTokenProvider(
 ): TokenProvider {
   return authToken === "simple"
     ? new SimpleTokens({ ttlMs: tokenTtlMs }, dependencies)
-    : new RenewedJwtTokens(authToken, dependencies);
+    : new RotatingJwtTokens(authToken, dependencies);
 }

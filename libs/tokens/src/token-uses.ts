@@ -46,12 +46,12 @@ export class TokenUses {
     this.#publishNow();
   }
 
-  hasEnded(id: string): boolean {
+  isRevoked(id: string): boolean {
     return this.#revoked.has(id);
   }
 
   /** Revokes a token, and publishes that at once, before its owner gets the response. */
-  end(id: string): void {
+  revoke(id: string): void {
     this.#rememberRevocation(id);
     this.#publishSoon([id]);
     this.#publishNow();

@@ -9,7 +9,7 @@ import { Subjects } from "@quorate/wire";
 import { createSigner } from "fast-jwt";
 import { parseClusterName } from "@quorate/protocol";
 import { JwtTokens, parseJwtSettings } from "./jwt-tokens";
-import { RenewedJwtTokens } from "./renewed-jwt-tokens";
+import { RotatingJwtTokens } from "./renewed-jwt-tokens";
 import { SimpleTokens } from "./simple-tokens";
 import type { TokenProvider } from "./token-provider";
 import { checkTokenSettings, newTokenProvider } from "./token-settings";
@@ -78,7 +78,7 @@ describe("a simple token", () => {
     const token = issuedBy(first);
     time.advance(1);
     const other = issuedBy(first);
-    expect([second.end!(state, token), second.end!(state, `${other}x`)]).toEqual([true, false]);
+    expect([second.revoke!(state, token), second.revoke!(state, `${other}x`)]).toEqual([true, false]);
     const started = (time.advance(50), join());
     time.advance(100);
     for (const tokens of [first, second, started])
@@ -157,7 +157,7 @@ describe("a JSON Web Token", () => {
     const path = join(directory, "replaced");
     const setting = `jwt,sign-method=HS256,priv-key=${path}`;
     writeFileSync(path, "the first shared secret");
-    const tokens = new RenewedJwtTokens(setting, { now: Date.now });
+    const tokens = new RotatingJwtTokens(setting, { now: Date.now });
     const files = tokens.start();
     files.unsubscribe(); // the test makes the checks
     const { token } = tokens.issue(state, ann) as { readonly token: string };

@@ -78,12 +78,12 @@ describe("WatcherQuotas", () => {
   it("falls silent when the last limit is removed", () => {
     const limits = new Map([["ann", 5]]);
     const { clock, network, subjects, all } = build(limits);
-    expect(all[2].quotas.isOn).toBe(true);
+    expect(all[2].quotas.isActive).toBe(true);
     limits.clear();
     clock.advance(8000);
     const heard = jest.fn();
     network.connect("listener").subscribe(subjects.tokenUses, heard);
     clock.advance(5000);
-    expect([all[2].quotas.isOn, heard.mock.calls.length]).toEqual([false, 0]);
+    expect([all[2].quotas.isActive, heard.mock.calls.length]).toEqual([false, 0]);
   });
 });

@@ -30,7 +30,7 @@ interface Round {
   readonly reservations: Set<Reservation>;
   /** The processes whose response is missing. */
   readonly awaited: Set<string>;
-  readonly toldLimits: Map<string, number>;
+  readonly reportedLimits: Map<string, number>;
   readonly timer: Timer;
 }
 
@@ -78,7 +78,7 @@ export class WatcherQuotas {
   }
 
   /** True if some user has a limit. */
-  get isOn(): boolean {
+  get isActive(): boolean {
     return this.#hasLimits || [...this.#livePeers().values()].some(({ hasLimits }) => hasLimits);
   }
 
@@ -123,14 +123,14 @@ export class WatcherQuotas {
     const awaited = new Set(this.#livePeers().keys());
     const timer = this.dependencies.clock.setTimer(RESPONSE_TIMEOUT_MS, () => this.#decide());
     this.#rounds += 1;
-    this.#round = { number: this.#rounds, reservations: this.#waiting, awaited, toldLimits: new Map(), timer };
+    this.#round = { number: this.#rounds, reservations: this.#waiting, awaited, reportedLimits: new Map(), timer };
     this.#waiting = new Set();
     if (awaited.size === 0) this.#decide();
     else this.#publish({ asks: this.#rounds });
   }
 
   #decide(): void {
-    const { reservations, awaited, toldLimits: reportedLimits, timer } = this.#round!;
+    const { reservations, awaited, reportedLimits, timer } = this.#round!;
     timer.cancel();
     const limits = this.dependencies.limits?.() ?? reportedLimits;
     const totals = this.#totalsByUser(true);
@@ -176,10 +176,10 @@ export class WatcherQuotas {
     const counts = new Map(reportedCounts.map((entry) => [entry.user, entry]));
     this.#peers.set(id, { lastSeenAt: this.dependencies.clock.now(), hasLimits: hasLimits === true, counts });
     if (asks) this.#publish({ answersTo: id, answers: asks }, [...counts.keys()]);
-    else if ((isNew || this.#timer === undefined) && this.isOn) this.#publish({});
+    else if ((isNew || this.#timer === undefined) && this.isActive) this.#publish({});
     const round = this.#round;
     if (round === undefined || responsesTo !== this.id || responses !== round.number) return;
-    for (const { user, limit } of reportedCounts) if (limit > 0) round.toldLimits.set(user, limit);
+    for (const { user, limit } of reportedCounts) if (limit > 0) round.reportedLimits.set(user, limit);
     if (round.awaited.delete(id) && round.awaited.size === 0) this.#decide();
   }
 
@@ -201,7 +201,7 @@ export class WatcherQuotas {
     }));
     const watchers = { ...fields, sender: this.id, hasLimits: this.#hasLimits, users };
     this.#timer?.cancel();
-    this.#timer = this.isOn ? clock.setTimer(HEARTBEAT_MS, () => this.#publish({})) : undefined;
+    this.#timer = this.isActive ? clock.setTimer(HEARTBEAT_MS, () => this.#publish({})) : undefined;
     transport.publish(subjects.tokenUses, Message.encode({ watchers }).finish());
   }
 }

@@ -1,13 +1,13 @@
 /* eslint-disable quorate/no-blocking-calls -- `nats` asks for the secret synchronously, at each login */
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
-import { editedText, hideCredentials, isServerAddress, messageOf, splitLogin } from "@quorate/base";
+import { decodeTextFile, hideCredentials, isServerAddress, messageOf, splitLogin } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import type { Auth } from "nats";
 import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
 import { BrokerAccessError } from "./errors";
 import type { CredentialsFile, NatsTransportOptions } from "./options";
-import { Renewable } from "./renewable";
+import { RotatingSecret } from "./renewable";
 import { expiryOfJwt, inboxTokenForJwt } from "./user-jwt";
 import { UserKey } from "./user-key";
 
@@ -138,7 +138,7 @@ function loadCredentials(givenPath: string): Pick<BrokerAccess, "authenticator" 
   const path = resolve(givenPath);
   // A pipe can be read only once.
   const isPipe = statSync(path, { throwIfNoEntry: false })?.isFile() === false;
-  const secret = new Renewable(initialSecret, () => (isPipe ? initialSecret : readSecret(path)));
+  const secret = new RotatingSecret(initialSecret, () => (isPipe ? initialSecret : readSecret(path)));
   const credentialsFile: CredentialsFile = {
     refresh: () => secret.refresh(),
     accept: () => secret.accept(),
@@ -188,7 +188,7 @@ function readCredentialsFile(path: string): string {
       throw new BrokerAccessError(
         `All users can read the credentials in ${path}: restrict access with chmod 600, or defaultMode: 0440 for a Kubernetes volume`,
       );
-    return editedText(readSmallFile(path, CREDENTIALS_BYTES_MAX)).trim();
+    return decodeTextFile(readSmallFile(path, CREDENTIALS_BYTES_MAX)).trim();
   } catch (cause) {
     if (cause instanceof BrokerAccessError) throw cause;
     throw new BrokerAccessError(`Cannot read the broker's credentials in ${path} (${messageOf(cause)})`, {

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { startNatsServer, testCertificate, testKey, type NatsServer } from "@quorate/testing";
-import { fetchBrokerInfo, independentBrokers } from "./broker-info";
+import { fetchBrokerInfo, countIndependentBrokers } from "./broker-info";
 import { BrokerUnreachableError } from "./errors";
 
 describe("the INFO of a broker", () => {
@@ -54,7 +54,7 @@ describe("the INFO of a broker", () => {
   });
 
   it("counts a broker once even if several addresses lead to it, and doesn't count one that is down", async () => {
-    expect(await independentBrokers([broker.url, broker.url], 2000)).toBe(1);
-    expect(await independentBrokers(["nats://127.0.0.1:1"], 2000)).toBeUndefined();
+    expect(await countIndependentBrokers([broker.url, broker.url], 2000)).toBe(1);
+    expect(await countIndependentBrokers(["nats://127.0.0.1:1"], 2000)).toBeUndefined();
   });
 });

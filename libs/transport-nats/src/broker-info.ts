@@ -1,7 +1,7 @@
 import { splitLogin } from "@quorate/base";
 import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
 import { BrokerClosedError, BrokerUnreachableError } from "./errors";
-import { parseBrokerError, leaveAfterHandshake, readBrokerFirstLine } from "./read-greeting";
+import { parseBrokerError, closeAfterHandshake, readBrokerFirstLine } from "./read-greeting";
 
 /** The INFO that a broker sends before a client logs in. */
 export interface BrokerInfo {
@@ -39,9 +39,9 @@ export async function fetchBrokerInfo(
     const plain = readBrokerFirstLine(server, {
       timeoutMs,
       signal: done.signal,
-      beforeLeaving: async (line, socket) => {
+      beforeClose: async (line, socket) => {
         infoReceived.abort();
-        if (/"tls_required": ?true/.test(line)) await leaveAfterHandshake(socket, tls?.ownContext);
+        if (/"tls_required": ?true/.test(line)) await closeAfterHandshake(socket, tls?.ownContext);
       },
     }).then((line) => ({ line, isHandshakeFirst: false }));
     const encrypted = tls?.readInfoAfterHandshake(server, timeoutMs, infoReceived.signal).then(
@@ -64,7 +64,7 @@ export async function fetchBrokerInfo(
  *
  * @returns `undefined` if no broker answers.
  */
-export async function independentBrokers(
+export async function countIndependentBrokers(
   urls: readonly string[],
   timeoutMs: number,
   settings?: BrokerTlsSettings,

@@ -10,7 +10,7 @@ function start(time: VirtualTime, shared = new BrokerPings({}, time)) {
       return broker.responses ? Promise.resolve() : new Promise<void>(() => undefined);
     },
     receivedBytes: () => broker.bytes,
-    stale: () => {
+    onStale: () => {
       broker.stale += 1;
       broker.isConnected = false;
     },

@@ -1,4 +1,4 @@
-import { type Clock, type Timer, everyBeat } from "@quorate/base";
+import { type Clock, type Timer, setAlignedInterval } from "@quorate/base";
 
 export interface BrokerPingsOptions {
   readonly pingIntervalMs?: number;
@@ -12,7 +12,7 @@ export interface PingedConnection {
   readonly ping: () => Promise<void>;
   /** Counts the bytes that have come from the broker. */
   readonly receivedBytes: () => number;
-  readonly stale: () => void;
+  readonly onStale: () => void;
 }
 
 interface PingState {
@@ -46,7 +46,7 @@ export class BrokerPings {
 
   add(connection: PingedConnection): void {
     this.#states.push({ connection, unanswered: 0, receivedBytes: 0 });
-    this.#timer ??= everyBeat(this.clock, this.options.pingIntervalMs ?? INTERVAL_MS, () => this.#tick());
+    this.#timer ??= setAlignedInterval(this.clock, this.options.pingIntervalMs ?? INTERVAL_MS, () => this.#tick());
   }
 
   remove(connection: PingedConnection): void {
@@ -82,7 +82,7 @@ export class BrokerPings {
     };
     if (state.unanswered >= (this.options.pingOutMax ?? UNANSWERED_PINGS_MAX)) {
       resetCount();
-      return state.connection.stale();
+      return state.connection.onStale();
     }
     state.unanswered += 1;
     state.connection.ping().then(resetCount, resetCount); // without a connection, no response is missing

@@ -15,7 +15,7 @@ import {
 import type { TlsOptions } from "nats";
 import { BrokerAccessError } from "./errors";
 import { parseBrokerError, readBrokerFirstLine, type FirstLineOptions } from "./read-greeting";
-import { Renewable } from "./renewable";
+import { RotatingSecret } from "./renewable";
 
 /** Files in PEM format. */
 export interface BrokerTlsSettings {
@@ -44,8 +44,8 @@ const UNSAFE_BUN = /^(?:0|1\.[0-3])\./;
 
 /** The TLS state of one connection to the brokers: its current certificates, and whether the handshake comes before the broker's INFO (`handshake_first`). */
 export class BrokerTls {
-  readonly #clientCertificate: Renewable<Certificates>;
-  readonly #trustedCas: Renewable<Certificates>;
+  readonly #clientCertificate: RotatingSecret<Certificates>;
+  readonly #trustedCas: RotatingSecret<Certificates>;
   #isHandshakeFirst = false;
   /** The number of handshakes that have followed a plaintext INFO. */
   #plainInfoCount = 0;
@@ -178,9 +178,9 @@ function abortableDelay(ms: number, signal: AbortSignal): Promise<void> {
   });
 }
 
-function renewable(files: CertificateFiles): Renewable<Certificates> {
+function renewable(files: CertificateFiles): RotatingSecret<Certificates> {
   const read = (): Certificates => readCertificates({ ...files, flags: TLS_FLAGS });
-  return new Renewable(read(), read);
+  return new RotatingSecret(read(), read);
 }
 
 /** Returns the check of a broker's certificate against its address. The `nats` library doesn't pass a broker's IP address to Node, so Node would look for `localhost` in the certificate. */

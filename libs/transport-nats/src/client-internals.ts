@@ -36,7 +36,7 @@ export interface ClientInternals {
   /** Restores servers that the library removed because they did not answer its first attempt to connect. */
   restoreServers(servers: readonly string[]): void;
   /** Sets the TLS server name of the brokers that were learned by gossip. The library knows that name only if it has connected by it. */
-  nameServers(first: BrokerAddress): void;
+  setTlsServerNames(first: BrokerAddress): void;
   /** The brokers that the library may connect to, including those that a broker announced. */
   readonly servers: readonly BrokerAddress[];
   /**
@@ -45,7 +45,7 @@ export interface ClientInternals {
    */
   ignoreClockChanges(): void;
   /** Ends a connection whose broker doesn't answer, and connects again. It tries that broker last. */
-  endStale(): void;
+  closeStaleConnection(): void;
   /** Writes published messages to the socket now, instead of at the end of the turn. */
   flushNow(): void;
   /** Retries after a refused login. The library would close the client for good. */
@@ -154,7 +154,7 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
       const knownUrls = new Set(protocol.servers.getServers().map(({ src }) => src));
       for (const server of servers) if (!knownUrls.has(server)) protocol.servers.addServer(server, false);
     },
-    nameServers: ({ url, tlsName }) => {
+    setTlsServerNames: ({ url, tlsName }) => {
       protocol.servers.tlsName ||= tlsName;
       for (const server of protocol.servers.getServers())
         if (server.gossiped || server.src === url) server.tlsName ||= tlsName;
@@ -168,7 +168,7 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
         return delayMs();
       };
     },
-    endStale: () => {
+    closeStaleConnection: () => {
       // The library goes through its list in turn, but begins its first reconnect with the broker that it has.
       const servers = protocol.servers.getServers();
       if (servers[0] === protocol.servers.getCurrentServer()) servers.push(servers.shift()!);

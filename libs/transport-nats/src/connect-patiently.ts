@@ -5,7 +5,7 @@ import { NatsTransport, type NatsTransportDependencies } from "./nats-transport"
 import type { TransportNotice } from "./notice";
 import type { NatsTransportOptions } from "./options";
 
-export interface PatientOptions extends Omit<NatsTransportOptions, "onNotice"> {
+export interface RetryingTransportOptions extends Omit<NatsTransportOptions, "onNotice"> {
   /** Permissions that the process needs. By default, denials are only logged. */
   readonly needs?: BrokerNeeds;
 }
@@ -36,7 +36,7 @@ export interface ConnectRetryOptions {
  * @throws {TransportConfigurationError} Thrown at once too.
  */
 export async function connectWithRetry(
-  options: PatientOptions,
+  options: RetryingTransportOptions,
   { waitMs, logger, denied }: ConnectRetryOptions,
   dependencies: NatsTransportDependencies,
 ): Promise<Transport> {

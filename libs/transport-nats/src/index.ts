@@ -1,12 +1,12 @@
 export * from "./broker-access";
-export { fetchBrokerInfo, independentBrokers, type BrokerInfo } from "./broker-info";
+export { fetchBrokerInfo, countIndependentBrokers, type BrokerInfo } from "./broker-info";
 export { BrokerPings } from "./broker-pings";
 export type { BrokerTlsSettings } from "./broker-tls";
 export * from "./connect-patiently";
 export * from "./errors";
 export { readHeaderBlock, writeHeaderBlock } from "./header-block";
 export { newNkeySeed, publicKeyOfSeed, signNatsJwt, type NkeyKind } from "./jwt-signing";
-export { natsHeaders } from "./nats-message";
+export { toNatsHeaders } from "./nats-message";
 export { NatsTransport, type NatsTransportDependencies } from "./nats-transport";
 export * from "./notice";
 export { measurePingInterval, type PingInterval } from "./ping-interval";

@@ -80,7 +80,7 @@ export class LoginAttempts {
     this.options.tls?.accept();
     this.#refusals = 0;
     this.#lastReportedReason = undefined;
-    this.endSearch();
+    this.cancelOrderDetection();
   }
 
   /**
@@ -88,7 +88,7 @@ export class LoginAttempts {
    *
    * @returns True if the event is a refused login, which needs no further notice.
    */
-  follow({ type, data }: Status): boolean {
+  handleStatus({ type, data }: Status): boolean {
     const { tls, credentialsFile } = this.options;
     if (
       type === DebugEvents.Reconnecting &&
@@ -117,7 +117,7 @@ export class LoginAttempts {
     return first?.isHandshakeFirst !== tls?.isHandshakeFirst && this.#detectHandshakeOrder(false);
   }
 
-  endSearch(): void {
+  cancelOrderDetection(): void {
     this.#orderDetection?.abort();
     this.#orderDetection = undefined;
   }
@@ -127,7 +127,7 @@ export class LoginAttempts {
     if (tls === undefined) return false;
     const detection = (this.#orderDetection = new AbortController());
     const isWrong = await tls.detectHandshakeOrder(connectTimeoutMsOf(this.options), detection.signal, isReconnect);
-    if (this.#orderDetection === detection) this.endSearch();
+    if (this.#orderDetection === detection) this.cancelOrderDetection();
     return isWrong;
   }
 

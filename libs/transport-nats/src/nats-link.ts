@@ -18,7 +18,7 @@ import { endpointStatsOf, guardDiscovery, type ClientInternals } from "./client-
 import { UnsendableSubjectError } from "./errors";
 import { leaveLameDuck, type LameDuckOptions } from "./lame-duck";
 import type { LoginAttempts } from "./login-attempts";
-import { natsHeaders, NatsMessage } from "./nats-message";
+import { toNatsHeaders, NatsMessage } from "./nats-message";
 import type { TransportNotice } from "./notice";
 import type { NatsTransportOptions } from "./options";
 import { explainFailedReconnects } from "./refused-connections";
@@ -31,7 +31,7 @@ export interface NatsLinkOptions extends Pick<NatsTransportOptions, "onAddresses
   readonly logins: LoginAttempts;
   readonly tls: BrokerTls | undefined;
   readonly inboxTag?: string | undefined;
-  readonly onBroker?: ((info: ServerInfo) => void) | undefined;
+  readonly onServerInfo?: ((info: ServerInfo) => void) | undefined;
   readonly drainTimeoutMs: number;
   readonly neededPayloadBytes: number;
   readonly onNotice: (notice: TransportNotice) => void;
@@ -92,7 +92,7 @@ export class NatsLink implements BrokerLink {
     internals.onError((text) => (errorText = text));
     internals.onStatus((status) => {
       if (status.type === Events.Update) options.onAddresses?.(internals.servers);
-      if (logins.follow(status)) return;
+      if (logins.handleStatus(status)) return;
       reportStatus(
         status,
         { ...options, onNotice, errorText },
@@ -106,12 +106,12 @@ export class NatsLink implements BrokerLink {
       isConnected: () => internals.connected,
       ping: () => connection.flush(),
       receivedBytes: () => internals.receivedBytes,
-      stale: options.onUnresponsive ?? (() => internals.endStale()),
+      onStale: options.onUnresponsive ?? (() => internals.closeStaleConnection()),
     };
     options.pings.add(pinged);
     void connection.closed().then(() => {
       options.pings.remove(pinged);
-      logins.endSearch();
+      logins.cancelOrderDetection();
       this.#setStatus("closed");
     });
   }
@@ -152,7 +152,7 @@ export class NatsLink implements BrokerLink {
       if (!isSendable(subject, reply)) throw new UnsendableSubjectError(subject, reply);
       const options = {
         ...(reply === undefined ? {} : { reply }),
-        ...(headers === undefined ? {} : { headers: natsHeaders(headers) }),
+        ...(headers === undefined ? {} : { headers: toNatsHeaders(headers) }),
       };
       // The library keeps a reference to the payload until it flushes at the end of the turn. So small payloads are
       // copied (into a pooled buffer), and a large one is flushed at once, which copies it anyway.
@@ -270,7 +270,7 @@ export class NatsLink implements BrokerLink {
 
   #reportServerInfo(): void {
     const { info } = this.#connection;
-    if (info !== undefined) this.options.onBroker?.(info);
+    if (info !== undefined) this.options.onServerInfo?.(info);
   }
 
   readonly #setStatus = (status: TransportStatus): void => {

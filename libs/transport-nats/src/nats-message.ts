@@ -44,7 +44,7 @@ export class NatsMessage implements LinkMessage {
 }
 
 /** Converts headers to those of the `nats` package. They encode themselves, so connections of that package's successor accept them too. */
-export function natsHeaders(headers: Headers): MsgHdrs {
+export function toNatsHeaders(headers: Headers): MsgHdrs {
   const result = newHeaders();
   for (const [name, value] of Object.entries(headers)) result.set(name, value);
   return result;

@@ -45,7 +45,7 @@ export const NatsTransport = {
         logins.changeInboxPrefix(options.inboxPrefixFromInfo(connection.info));
       const internals = internalsOf(connection);
       internals.restoreServers(options.servers);
-      if (options.first !== undefined) internals.nameServers(options.first);
+      if (options.first !== undefined) internals.setTlsServerNames(options.first);
       internals.retryRefusedLogins();
       internals.endAbandonedAttempts();
       internals.ignoreClockChanges();
@@ -54,7 +54,7 @@ export const NatsTransport = {
         {
           logins,
           inboxTag: options.inboxTag,
-          onBroker: options.onBroker,
+          onServerInfo: options.onServerInfo,
           onAddresses: options.onAddresses,
           onUnresponsive: options.onUnresponsive,
           tls: options.tls,
@@ -72,7 +72,7 @@ export const NatsTransport = {
         internals,
         clock,
       );
-      const combinedLink = directLink?.join(link) ?? link;
+      const combinedLink = directLink?.wrap(link) ?? link;
       const core = new TransportCore(options, { clock, link: combinedLink, scheduler: { post: queueMicrotask } });
       return Object.assign(core, {
         broker: () => describeBroker(connection),
@@ -122,7 +122,7 @@ export async function dial(
       logins.succeeded();
       return { connection, logins };
     } catch (error) {
-      logins.endSearch();
+      logins.cancelOrderDetection();
       if (error instanceof NatsError && error.isAuthError()) {
         // While nats-server reads a changed configuration, it refuses correct logins, too.
         if (wasRefused)

@@ -75,7 +75,7 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   /** Returns `inboxPrefix` for a client that can derive it only from the INFO of its first broker. */
   readonly inboxPrefixFromInfo?: ((info: ServerInfo | undefined) => string) | undefined;
   /** Called with the INFO of each broker, before any message is sent there. Must not throw. */
-  readonly onBroker?: (info: ServerInfo) => void;
+  readonly onServerInfo?: (info: ServerInfo) => void;
   /** Called synchronously by the connection. Must not throw. */
   readonly onNotice?: (notice: TransportNotice) => void;
   /** A request to a subject that the broker denies ends at once, as "disconnected". Default: it times out. */

@@ -15,13 +15,13 @@ export interface FirstLineOptions {
   /** Returns the first line that is no INFO. Only a broker that refuses the connection sends one by itself. */
   readonly skipsInfo?: boolean;
   /** Runs after the line was read, before the connection is closed. Must not reject. */
-  readonly beforeLeaving?: (line: string, socket: Socket) => Promise<void>;
+  readonly beforeClose?: (line: string, socket: Socket) => Promise<void>;
 }
 
 /** Returns the first line that a broker sends, which is usually its INFO. */
 export async function readBrokerFirstLine(
   server: string,
-  { timeoutMs, signal, secureContext, skipsInfo = false, beforeLeaving }: FirstLineOptions,
+  { timeoutMs, signal, secureContext, skipsInfo = false, beforeClose: beforeLeaving }: FirstLineOptions,
 ): Promise<string> {
   const { hostname, port } = new URL(/^[a-z]+:\/\//.test(server) ? server : `nats://${server}`);
   const host = hostname.replace(/^\[|\]$/g, "");
@@ -68,7 +68,7 @@ export function parseBrokerError(line: string): string | undefined {
 const HANDSHAKE_MS = 1000;
 
 /** Completes the TLS handshake that an INFO has demanded, and closes. A broker logs an error for a client that disconnects before it. */
-export async function leaveAfterHandshake(
+export async function closeAfterHandshake(
   socket: Socket,
   secureContext: SecureContext | undefined,
 ): Promise<void> {

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@quorate/base";
 
 /** A secret that is read from files which may be rotated. Each attempt to connect reads them again. Nothing watches them: a broker closes a connection whose secret is no longer valid, and closing it earlier would only fail more requests. */
-export class Renewable<Secret> {
+export class RotatingSecret<Secret> {
   /** Why the files couldn't be used at the last reading. */
   problem: string | undefined;
   #newest: Secret;

@@ -75,12 +75,12 @@ export interface BrokerLink {
 /** Adds a direct path to a link, on which some messages bypass the broker. */
 export interface DirectLinkProvider {
   /** Returns a link that uses the direct path where possible, and `link` for all other messages. */
-  join(link: BrokerLink): BrokerLink;
+  wrap(link: BrokerLink): BrokerLink;
 }
 
 /** Combines several providers. A message takes the first direct path that can carry it. */
 export function combineDirectLinks(...providers: readonly (DirectLinkProvider | undefined)[]): DirectLinkProvider {
-  return { join: (link) => providers.reduceRight((inner, provider) => provider?.join(inner) ?? inner, link) };
+  return { wrap: (link) => providers.reduceRight((inner, provider) => provider?.wrap(inner) ?? inner, link) };
 }
 
 export type LinkReceiver = (message: LinkMessage) => void;

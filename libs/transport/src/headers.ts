@@ -51,7 +51,7 @@ export interface ServiceError {
 }
 
 /** The error for a request for which there is no memory. It has etcd's message, and gRPC's code RESOURCE_EXHAUSTED. */
-export const NO_ROOM: ServiceError = {
+export const NO_MEMORY_ERROR: ServiceError = {
   code: 8,
   message: "etcdserver: too many requests",
   name: "too-many-requests",

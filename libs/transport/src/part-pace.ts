@@ -6,7 +6,7 @@ const WINDOW_MS = 500;
 /** The longest timeout for a part. A sender forgets a transfer for which it gets no request for this long. */
 const TIMEOUT_MS_MAX = 30_000;
 
-export interface PartPaceOptions {
+export interface TransferWindowOptions {
   /** The most parts in flight at once. */
   readonly windowMax: number;
   /** After this time, a part counts as lost on a fast link. */
@@ -14,14 +14,14 @@ export interface PartPaceOptions {
 }
 
 /** Adapts the window and the timeout of a transfer to the speed of its link. With a fixed window and timeout, the parts would time out in the queue of a slow link, and their retries would keep that queue full for ever. */
-export class PartPace {
+export class TransferWindow {
   /** How many parts may be in flight. */
   window = 1;
   /** The timeout for the next request. */
   timeoutMs: number;
 
   constructor(
-    private readonly options: PartPaceOptions,
+    private readonly options: TransferWindowOptions,
     private readonly clock: Clock,
   ) {
     this.timeoutMs = options.timeoutMsMin;

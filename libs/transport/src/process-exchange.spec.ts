@@ -9,7 +9,7 @@ import {
 } from "@quorate/base";
 import { transportContract } from "../testing/transport.contract";
 import { publishPayload, requestPayload } from "./send-payload";
-import { lastingPayload, type RequestResult, type Transport } from "./transport";
+import { retainPayload, type RequestResult, type Transport } from "./transport";
 import { MemoryNetwork } from "../testing/memory-network";
 import { ProcessExchange } from "./process-exchange";
 
@@ -129,7 +129,7 @@ describe("ProcessExchange", () => {
   it("hands on a lasting payload as it is, and a large one in one piece", () => {
     const { time, node, gateway } = start();
     const heard: Uint8Array[] = [];
-    node.subscribe("own.x", (message) => heard.push(lastingPayload(message)));
+    node.subscribe("own.x", (message) => heard.push(retainPayload(message)));
     const payload = utf8("x".repeat(5000));
     gateway.publish("own.x", payload, { lasting: true });
     gateway.publish("own.x", payload);

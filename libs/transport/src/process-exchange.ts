@@ -40,7 +40,7 @@ export class ProcessExchange implements DirectLinkProvider {
     private readonly dependencies: { readonly scheduler: Scheduler },
   ) {}
 
-  join(link: BrokerLink): BrokerLink {
+  wrap(link: BrokerLink): BrokerLink {
     return new ColocatedLink(link, this);
   }
 

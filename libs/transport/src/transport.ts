@@ -244,7 +244,7 @@ export interface ServiceHandle {
  *
  * @param arena Takes the copy, if a cache will keep it. Otherwise the copy lies in Node's pool, and keeps 64 KiB of that alive.
  */
-export function lastingPayload(
+export function retainPayload(
   { payload, isLasting = false }: Pick<InboundMessage, "payload" | "isLasting">,
   arena?: ByteArena,
 ): Uint8Array {

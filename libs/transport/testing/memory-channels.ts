@@ -2,7 +2,7 @@ import { copyBytes, randomChance, randomInteger, type Clock, type Prng, type Sch
 import type { LinkReceiver } from "../src/broker-link";
 import type { Headers } from "../src/transport";
 import type { ChannelSecret, PeerChannel, PeerChannels } from "../src/direct/peer-channels";
-import { TransitQueue, type LentBuffer } from "./lane";
+import { TransitQueue, type PoisonedBuffer } from "./lane";
 import type { FaultPlan } from "./network-faults";
 
 export interface MemoryChannelsDependencies {
@@ -10,7 +10,7 @@ export interface MemoryChannelsDependencies {
   readonly scheduler: Scheduler;
   readonly prng: Prng;
   readonly faults: FaultPlan;
-  readonly lent: LentBuffer;
+  readonly poisonedBuffer: PoisonedBuffer;
 }
 
 interface ExpectedChannel {
@@ -95,7 +95,7 @@ class MemoryChannel implements PeerChannel {
   }
 
   send(subject: string, payload: Uint8Array, reply: string | undefined, headers: Headers | undefined): void {
-    const { faults, prng, lent: poisonedBuffer } = this.dependencies;
+    const { faults, prng, poisonedBuffer } = this.dependencies;
     const { breakChance } = faults.faultsOf(this.name, this.other.name);
     if (breakChance > 0 && randomChance(prng, breakChance)) {
       this.close();
@@ -103,7 +103,7 @@ class MemoryChannel implements PeerChannel {
     }
     const copy = copyBytes(payload);
     this.#transmit((to) => {
-      poisonedBuffer.lend(copy, (view) => to.#receive({ subject, payload: view, reply, headers, noResponders: false }));
+      poisonedBuffer.withView(copy, (view) => to.#receive({ subject, payload: view, reply, headers, noResponders: false }));
     });
   }
 

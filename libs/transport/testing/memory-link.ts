@@ -19,7 +19,7 @@ export interface MemoryBroker {
   route(from: MemoryLink, envelope: RoutedMessage): void;
   forget(link: MemoryLink): void;
   /** Decides if messages that have already reached the broker survive the end of a connection. */
-  outlives(): boolean;
+  survivesDisconnect(): boolean;
 }
 
 /** The limit of a broker with default settings. */
@@ -154,7 +154,7 @@ export class MemoryLink implements BrokerLink {
 
   #recordConnectionLoss(): void {
     this.#connection += 1;
-    this.#survivalCutoff = this.broker.outlives() ? this.broker.clock.now() : -Infinity;
+    this.#survivalCutoff = this.broker.survivesDisconnect() ? this.broker.clock.now() : -Infinity;
   }
 
   #end(): void {

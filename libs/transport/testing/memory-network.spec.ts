@@ -263,7 +263,7 @@ describe("MemoryNetwork", () => {
   );
 
   it("replays old messages to the current subscribers, but none that had no subscriber at first", () => {
-    const { time, network } = start({ sentKept: 100 });
+    const { time, network } = start({ replayBufferSize: 100 });
     const [a, b] = [network.connect("a"), network.connect("b")];
     const arrived: string[] = [];
     a.publish("x", utf8("unwanted"));
@@ -279,7 +279,7 @@ describe("MemoryNetwork", () => {
   });
 
   it("keeps old messages from the whole run, however many there are", () => {
-    const { time, network } = start({ sentKept: 10 });
+    const { time, network } = start({ replayBufferSize: 10 });
     const [a, b] = [network.connect("a"), network.connect("b")];
     const arrived: number[] = [];
     b.subscribe("x", ({ payload }) => arrived.push(Number(decodeUtf8(payload))));

@@ -11,7 +11,7 @@ import type { BrokerLink, DirectLinkProvider } from "../src/broker-link";
 import { DirectLink, type DirectLinkOptions } from "../src/direct/direct-link";
 import type { Transport } from "../src/transport";
 import { TransportCore, type TransportCoreOptions } from "../src/core/transport-core";
-import { TransitQueue, LentBuffer } from "./lane";
+import { TransitQueue, PoisonedBuffer } from "./lane";
 import { MemoryLink, type RoutedMessage, type MemoryBroker } from "./memory-link";
 import { MemoryChannels } from "./memory-channels";
 import { FaultPlan, type NetworkFaults } from "./network-faults";
@@ -26,7 +26,7 @@ export interface MemoryNetworkOptions extends TransportCoreOptions {
   /** Clients also connect to each other directly. Default: all messages go through the broker. */
   readonly direct?: DirectLinkOptions;
   /** The number of sent messages kept for {@link MemoryNetwork.replay}. Default 0. */
-  readonly sentKept?: number;
+  readonly replayBufferSize?: number;
 }
 
 export interface MemoryNetworkDependencies {
@@ -45,7 +45,7 @@ export class MemoryNetwork {
   readonly #clients = new Map<MemoryLink, TransportCore>();
   readonly #transitQueues = new Map<MemoryLink, Map<MemoryLink, TransitQueue>>();
   readonly #subscriptions = new SubscriptionTable<MemoryLink>();
-  readonly #poisonedBuffer = new LentBuffer();
+  readonly #poisonedBuffer = new PoisonedBuffer();
   readonly #broker: MemoryBroker;
   readonly #channels: MemoryChannels;
   /** A sample of the messages from the whole run. When the array is full, every second one is removed, and from then on only half as many are added. */
@@ -59,14 +59,14 @@ export class MemoryNetwork {
     private readonly dependencies: MemoryNetworkDependencies,
   ) {
     this.faults = new FaultPlan(options.faults);
-    this.#channels = new MemoryChannels({ ...dependencies, faults: this.faults, lent: this.#poisonedBuffer });
+    this.#channels = new MemoryChannels({ ...dependencies, faults: this.faults, poisonedBuffer: this.#poisonedBuffer });
     this.#broker = {
       clock: dependencies.clock,
       scheduler: dependencies.scheduler,
       subscriptions: this.#subscriptions,
       route: (from, envelope) => this.#route(from, envelope),
       forget: (link) => this.#forget(link),
-      outlives: () => happens(dependencies.prng, this.faults.everywhere.outliveChance),
+      survivesDisconnect: () => happens(dependencies.prng, this.faults.everywhere.outliveChance),
     };
   }
 
@@ -78,7 +78,7 @@ export class MemoryNetwork {
     const link = new MemoryLink({ name, number: this.#connects }, this.#broker);
     this.#connects += 1;
     const direct = this.#directLink(link);
-    const combinedLink = directLink?.join(direct) ?? direct;
+    const combinedLink = directLink?.wrap(direct) ?? direct;
     const client = new TransportCore(this.options, { ...this.dependencies, link: combinedLink });
     this.#clients.set(link, client);
     return client;
@@ -175,7 +175,7 @@ export class MemoryNetwork {
   }
 
   #keepForReplay(from: MemoryLink, envelope: RoutedMessage): void {
-    const { sentKept: replayBufferSize = 0 } = this.options;
+    const { replayBufferSize = 0 } = this.options;
     this.#sentCount += 1;
     if (replayBufferSize === 0 || this.#sentCount % this.#sentStride !== 0) return;
     this.#sent.push({ from, envelope });
@@ -230,7 +230,7 @@ export class MemoryNetwork {
       if (to.client.connection !== receivedOn) return;
       if (!this.#subscriptions.has(to) || this.faults.isCut(from.name, to.client.name)) return;
       const { subject, reply, headers } = envelope;
-      this.#poisonedBuffer.lend(envelope.payload, (payload) =>
+      this.#poisonedBuffer.withView(envelope.payload, (payload) =>
         to.receive({ subject, payload, reply, headers, noResponders }),
       );
     };

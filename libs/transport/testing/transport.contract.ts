@@ -53,9 +53,9 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         receiver.subscribe(`${subject}.b`, inbox.add("other"));
         await receiver.flush();
         sender.publish(`${subject}.a`, utf8("one"));
-        await inbox.size(3);
+        await inbox.waitForCount(3);
         sender.publish(`${subject}.a.c`, utf8("two"));
-        await inbox.size(4);
+        await inbox.waitForCount(4);
         expect(inbox.lines.sort()).toEqual(["literal one", "star one", "tail one", "tail two"]);
       });
 
@@ -66,7 +66,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         await receiver.flush();
         const sent = Array.from({ length: 500 }, (_, index) => `${index}`);
         for (const text of sent) expect(sender.publish(subject, utf8(text))).toBe(true);
-        await inbox.size(500);
+        await inbox.waitForCount(500);
         expect(inbox.texts).toEqual(sent);
       });
 
@@ -77,13 +77,13 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         await receiver.flush();
         const large = "x".repeat(3 * broker.fragmentBytes);
         for (const text of ["small", large, "last"]) sender.publish(inboxSubject, utf8(text));
-        await inbox.size(3);
+        await inbox.waitForCount(3);
         expect(inbox.lines).toEqual(["own small", `own ${large}`, "own last"]);
         unsubscribe();
         receiver.subscribe(subject, inbox.add("other"));
         await receiver.flush();
         for (const to of [inboxSubject, subject]) sender.publish(to, utf8("late"));
-        await inbox.size(4);
+        await inbox.waitForCount(4);
         expect(inbox.lines.slice(3)).toEqual(["other late"]);
       });
 
@@ -95,7 +95,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         const payload = utf8("before");
         sender.publish(subject, payload);
         payload.set(utf8("after!"));
-        await inbox.size(1);
+        await inbox.waitForCount(1);
         expect(inbox.texts).toEqual(["before"]);
       });
 
@@ -106,7 +106,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         transport.subscribe(`${subject}.second`, inbox.add(""));
         await transport.flush();
         transport.publish(`${subject}.first`, utf8("go"));
-        await inbox.size(1);
+        await inbox.waitForCount(1);
         expect(inbox.texts).toEqual(["then"]);
       });
 
@@ -124,7 +124,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
           reply: "answers.here",
           headers: { Traceparent: "00-a-b-01", "Content-Type": "application/json" },
         });
-        await inbox.size(2);
+        await inbox.waitForCount(2);
         expect(seen).toEqual([
           [undefined, undefined],
           ["answers.here", { Traceparent: "00-a-b-01", "Content-Type": "application/json" }],
@@ -142,7 +142,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         await Promise.all([receiver.flush(), other.flush()]);
         const sent = Array.from({ length: 100 }, (_, index) => `${index}`.padStart(3, "0"));
         for (const text of sent) sender.publish(subject, utf8(text));
-        await Promise.all([members.size(100), plain.size(100)]);
+        await Promise.all([members.waitForCount(100), plain.waitForCount(100)]);
         expect(plain.texts).toEqual(sent);
         expect([...members.texts].sort()).toEqual(sent);
         expect(new Set(members.lines.map((line) => line[0]))).toEqual(new Set(["a", "b"]));
@@ -160,7 +160,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         receiver.subscribe(subject, stillSubscribed.add(""));
         await receiver.flush();
         for (const text of ["1", "2", "3"]) sender.publish(subject, utf8(text));
-        await stillSubscribed.size(3);
+        await stillSubscribed.waitForCount(3);
         expect(stopped.texts).toEqual(["1"]);
       });
     });
@@ -188,7 +188,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         });
         await receiver.flush();
         const response = sendRequest(sender, subject, utf8("wait"));
-        await inbox.size(1);
+        await inbox.waitForCount(1);
         await receiver.flush();
         receiver.publish(replies[0]!, utf8("now"), { headers: { Kind: "late" } });
         expect(await response).toMatchObject({ kind: "answer", text: "now", headers: { Kind: "late" } });
@@ -272,7 +272,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         const expected = Buffer.from(payload);
         sender.publish(subject, payload, { reply: "back.here", headers: { Kind: "large" } });
         payload.fill(0);
-        await inbox.size(2);
+        await inbox.waitForCount(2);
         for (const { bytes, reply, headers } of received) {
           expect(bytes.equals(expected)).toBe(true);
           expect({ reply, headers }).toEqual({ reply: "back.here", headers: { Kind: "large" } });
@@ -319,7 +319,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         sender.onStatus((status) => statuses.push(status));
         expect(sender.status).toBe("connected");
         const waiting = sendRequest(sender, subject, utf8("no answer comes"));
-        await inbox.size(1);
+        await inbox.waitForCount(1);
         await sender[Symbol.asyncDispose]();
         expect(await waiting).toEqual({ kind: "no-answer", why: "closed" });
         expect(sender.publish(subject, utf8("late"))).toBe(false);
@@ -338,7 +338,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         await receiver.flush();
         sender.publish(subject, utf8("last words"));
         await sender[Symbol.asyncDispose]();
-        await inbox.size(1);
+        await inbox.waitForCount(1);
         expect(inbox.texts).toEqual(["last words"]);
       });
     });
@@ -410,7 +410,7 @@ class Inbox {
     };
   }
 
-  async size(awaited: number): Promise<void> {
+  async waitForCount(awaited: number): Promise<void> {
     this.#awaitedCount = awaited;
     if (this.lines.length < awaited) await new Promise<void>((resolve) => (this.#reached = resolve));
   }

@@ -29,7 +29,7 @@ export class DeliveryQueue {
   }
 
   /** How many more bytes fit before the queue is full. */
-  get room(): number {
+  get freeBytes(): number {
     return this.isFull ? 0 : this.options.windowBytes - this.#unacknowledgedBytes - this.#itemBytes;
   }
 

@@ -22,7 +22,7 @@ describe("EventWindow", () => {
       window.append([{ kind: "put", main, key: "k", bytes: new Uint8Array(1), headBytes: 0 }], main);
     }
     window.dropBefore(revision as Revision);
-    expect(window.from(window.start, 0 as Revision, 200).events.map(({ main }) => main)).toEqual(left);
+    expect(window.readFrom(window.start, 0 as Revision, 200).events.map(({ main }) => main)).toEqual(left);
   });
 
   it("keeps few of the large events that it has dropped in memory", async () => {
@@ -35,6 +35,6 @@ describe("EventWindow", () => {
     });
     await collectGarbage();
     expect(events.filter((event) => event.deref() !== undefined).length).toBeLessThan(20);
-    expect(window.from(window.start, 0 as Revision, 100).events).toHaveLength(9);
+    expect(window.readFrom(window.start, 0 as Revision, 100).events).toHaveLength(9);
   });
 });

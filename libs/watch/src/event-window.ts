@@ -68,7 +68,7 @@ export class EventWindow {
    * @param compactRevision Events up to this revision come without their previous key-value, which is compacted. History returns them in the same way.
    * @param eventsMax The result ends with the revision in which it reaches this number of events.
    */
-  from(
+  readFrom(
     revision: Revision,
     compactRevision: Revision,
     eventsMax: number,

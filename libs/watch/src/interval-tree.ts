@@ -1,4 +1,4 @@
-import { adding, has, removing, visitAll, type OneOrMore } from "./one-or-more";
+import { addValue, has, removeValue, visitAll, type OneOrMore } from "./one-or-more";
 
 /** Keys from `from` (included) to `to` (excluded). Both are binary strings, ordered by `<`. */
 export interface Interval {
@@ -29,7 +29,7 @@ export class IntervalTree<T> {
     const node = find(this.#root, interval);
     if (node === undefined || !has(node.values, value)) return;
     this.#size -= 1;
-    if (removing(node.values, value) === undefined) this.#root = remove(this.#root, interval);
+    if (removeValue(node.values, value) === undefined) this.#root = remove(this.#root, interval);
   }
 
   /** Calls `visitor` with every value whose interval contains `key`, in the order of the intervals. */
@@ -46,7 +46,7 @@ export class IntervalTree<T> {
     if (order === 0) {
       if (has(node.values, value)) return node;
       this.#size += 1;
-      node.values = adding(node.values, value);
+      node.values = addValue(node.values, value);
       return node;
     }
     if (order < 0) node.left = this.#add(node.left, interval, value);

@@ -5,9 +5,9 @@ import {
   create,
   event,
   EVERYTHING,
-  HubBench,
+  HubHarness,
   matches,
-  one,
+  singleKey,
   revision,
   spec,
   stream,
@@ -20,8 +20,8 @@ import { WatchSubscriber } from "./watch-subscriber";
 const MERGE = { mergeWithNext: true };
 const between = (from: string, to: string): KeyRange => ({ key: utf8(from), rangeEnd: utf8(to) });
 
-function benchWith(...commands: WatchCommand[]): HubBench {
-  const bench = new HubBench(4);
+function benchWith(...commands: WatchCommand[]): HubHarness {
+  const bench = new HubHarness(4);
   bench.feed([event("c", 5), event("b", 6), event("a", 7), event("c", 8), event("a", 8)]);
   bench.open(1);
   bench.command(1, ...commands);
@@ -30,35 +30,35 @@ function benchWith(...commands: WatchCommand[]): HubBench {
 
 describe("merged watchers", () => {
   it("catch up in the order of the store, under the number of the first", () => {
-    expect(benchWith(create(1, one("a"), 5, MERGE), create(2, one("c"), 5)).told()).toEqual([
+    expect(benchWith(create(1, singleKey("a"), 5, MERGE), create(2, singleKey("c"), 5)).deliveredItems()).toEqual([
       "1/created 1 next=5 revision=8",
       "1/1: c@5 a@7 c@8 a@8 revision=8 next=9",
     ]);
   });
 
   it.each([
-    ["start", create(2, one("c"), 6)],
-    ["position in a revision", { ...create(2, one("c"), 5), nextSub: 1 }],
-    ["seen revision", { ...create(2, one("c"), 5), seen: revision(9) }],
-    ["wish for previous values", create(2, one("c"), 5, { prevKv: true })],
-    ["filter of puts", create(2, one("c"), 5, { noPut: true })],
-    ["filter of deletes", create(2, one("c"), 5, { noDelete: true })],
+    ["start", create(2, singleKey("c"), 6)],
+    ["position in a revision", { ...create(2, singleKey("c"), 5), nextSub: 1 }],
+    ["seen revision", { ...create(2, singleKey("c"), 5), seen: revision(9) }],
+    ["wish for previous values", create(2, singleKey("c"), 5, { prevKv: true })],
+    ["filter of puts", create(2, singleKey("c"), 5, { noPut: true })],
+    ["filter of deletes", create(2, singleKey("c"), 5, { noDelete: true })],
   ])("stay apart if the second has another %s", (_what, second) => {
-    expect(benchWith(create(1, one("a"), 5, MERGE), second).told()).toContainEqual(
+    expect(benchWith(create(1, singleKey("a"), 5, MERGE), second).deliveredItems()).toContainEqual(
       expect.stringContaining("created 2"),
     );
   });
 
   it("need a create command that follows in the same message", () => {
-    const bench = benchWith(create(1, one("a"), 0, MERGE), { kind: "progress", watchers: [] });
-    bench.command(1, create(2, one("b"), 0, MERGE));
-    bench.command(1, create(3, one("c")));
-    expect(bench.told().filter((item) => item.includes("created"))).toHaveLength(3);
+    const bench = benchWith(create(1, singleKey("a"), 0, MERGE), { kind: "progress", watchers: [] });
+    bench.command(1, create(2, singleKey("b"), 0, MERGE));
+    bench.command(1, create(3, singleKey("c")));
+    expect(bench.deliveredItems().filter((item) => item.includes("created"))).toHaveLength(3);
   });
 
   it("show all their ranges, for the checks of permissions and quotas", () => {
-    const { hub } = benchWith(create(1, EVERYTHING, 0, MERGE), create(2, one("c")));
-    expect(hub.rangesOf(stream(1))).toEqual([EVERYTHING, one("c")]);
+    const { hub } = benchWith(create(1, EVERYTHING, 0, MERGE), create(2, singleKey("c")));
+    expect(hub.rangesOf(stream(1))).toEqual([EVERYTHING, singleKey("c")]);
   });
 
   it.each([0, 5])("count as several, and end together: from revision %d", (next) => {
@@ -66,21 +66,21 @@ describe("merged watchers", () => {
     const hub = new WatchHub(
       { windowBytesMax: 1000, deliveriesMax: 10, itemBytesMax: 100 },
       { revision: revision(8), compactRevision: revision(-1) },
-      { count: (_share, more) => void (bytes += more) },
+      { charge: (_share, more) => void (bytes += more) },
     );
     hub.open(stream(1), 1000, true);
     const empty = bytes;
-    hub.command(stream(1), 1, [create(1, one("a"), next, MERGE), create(2, between("c", "d"), next)]);
+    hub.command(stream(1), 1, [create(1, singleKey("a"), next, MERGE), create(2, between("c", "d"), next)]);
     expect([hub.watcherCount, bytes - empty > 1024]).toEqual([2, true]);
     hub.command(stream(1), 3, [{ kind: "cancel", watcher: watcher(1) }]);
     expect([hub.watcherCount, bytes]).toEqual([0, empty]);
   });
 
   it("read a batch that was too large from history if it has changed any of their ranges", () => {
-    const bench = benchWith(create(1, one("a"), 0, MERGE), create(2, one("c")));
+    const bench = benchWith(create(1, singleKey("a"), 0, MERGE), create(2, singleKey("c")));
     const batch = { prevRevision: revision(8), revision: revision(9), compactRevision: revision(-1) };
     bench.hub.skipLarge(batch, [utf8("c")]);
-    expect(bench.wantedFrom()).toBe(9);
+    expect(bench.nextHistoryRevision()).toBe(9);
   });
 });
 
@@ -114,8 +114,8 @@ function run(
     return changes;
   };
   while (last < 16) grow();
-  const newBench = (): HubBench =>
-    new HubBench(last, { windowBytesMax: 2000, itemBytesMax: 12, deliveriesMax: 3, replayEventsMax: 5 });
+  const newBench = (): HubHarness =>
+    new HubHarness(last, { windowBytesMax: 2000, itemBytesMax: 12, deliveriesMax: 3, replayEventsMax: 5 });
   let bench = newBench();
   const subscriber = new WatchSubscriber();
   ranges.forEach((range, at) =>
@@ -171,7 +171,7 @@ function run(
 describe("a watch of several ranges", () => {
   it("gets each event once and in the order of the store, also if its ranges overlap", async () => {
     const range = fc.oneof(
-      key.map(one),
+      key.map(singleKey),
       fc.tuple(key, fc.oneof(key, fc.constant("\0"))).map(([from, to]) => between(from, to)),
     );
     await fc.assert(

@@ -6,13 +6,13 @@ export function has<T>(values: OneOrMore<T> | undefined, value: T): boolean {
 }
 
 /** Returns the set with `value` added. May modify `values`. */
-export function adding<T>(values: OneOrMore<T> | undefined, value: T): OneOrMore<T> {
+export function addValue<T>(values: OneOrMore<T> | undefined, value: T): OneOrMore<T> {
   if (values === undefined) return value;
   return values instanceof Set ? values.add(value) : new Set([values, value]);
 }
 
 /** Returns the set without `value`, which it must contain, or `undefined` if nothing is left. May modify `values`. */
-export function removing<T>(values: OneOrMore<T>, value: T): OneOrMore<T> | undefined {
+export function removeValue<T>(values: OneOrMore<T>, value: T): OneOrMore<T> | undefined {
   if (!(values instanceof Set)) return undefined;
   values.delete(value);
   return values.size === 0 ? undefined : values;

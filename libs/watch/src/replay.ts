@@ -13,7 +13,7 @@ interface StreamGroups {
 /** Watchers of one stream with the same spec and the same next revision. They all get the same events. */
 export class ReplayGroup {
   /** Events found for the group but not sent yet. */
-  part: Part | undefined;
+  part: ReplayPart | undefined;
 
   constructor(
     readonly watchers: Watcher[],
@@ -26,7 +26,7 @@ export class ReplayGroup {
 }
 
 /** Events of consecutive revisions that are sent together. */
-export class Part {
+export class ReplayPart {
   readonly events: Uint8Array[] = [];
   bytes = 0;
   last: Revision;
@@ -55,13 +55,13 @@ export function replay(
   watchers: Iterable<Watcher>,
   events: readonly WatchEvent[],
   partBytesMax: number,
-  send: (group: ReplayGroup, part: Part, isLast: boolean) => boolean,
-  postpone?: (group: ReplayGroup, part: Part) => void,
+  send: (group: ReplayGroup, part: ReplayPart, isLast: boolean) => boolean,
+  postpone?: (group: ReplayGroup, part: ReplayPart) => void,
 ): Iterable<ReplayGroup> {
   const waiting = groupWatchers(watchers);
   const index = new WatcherIndex<ReplayGroup>();
   for (const group of waiting) index.addAll(group.first.ranges, group);
-  const takePart = (group: ReplayGroup): Part => {
+  const takePart = (group: ReplayGroup): ReplayPart => {
     const part = group.part!;
     group.part = undefined;
     group.streamGroups.bytes -= part.bytes;
@@ -95,13 +95,13 @@ export function replay(
       const event = events[eventIndex]!;
       index.visit(event.key, (group) => {
         if (!group.first.wants(event)) return;
-        group.part ??= new Part(revision);
+        group.part ??= new ReplayPart(revision);
         const bytes = group.first.encodedEvent(event);
         group.part.add(revision, bytes);
         const { streamGroups } = group;
         streamGroups.bytes += bytes.length;
         if (postpone !== undefined && streamGroups.groups.size > 1) {
-          const { room: freeBytes } = group.first.stream.queue;
+          const { freeBytes } = group.first.stream.queue;
           if (streamGroups.bytes > 2 * freeBytes) overfull.set(streamGroups, freeBytes);
         }
         if (group.part.bytes >= partBytesMax) full.add(group);

@@ -36,7 +36,7 @@ import { MatchedWatchers } from "./matched-watchers";
 import { mergesWith, type CreateCommand } from "./merged-watchers";
 import type { PackedRange } from "./packed-range";
 import { EventWindow } from "./event-window";
-import { endOfRevision, replay, type Part, type ReplayGroup } from "./replay";
+import { endOfRevision, replay, type ReplayPart, type ReplayGroup } from "./replay";
 import type {
   EventPosition,
   StreamId,
@@ -132,7 +132,7 @@ export class WatchHub {
     /** The position at which the feed starts. */
     start: { readonly revision: Revision; readonly compactRevision: Revision },
     /** Is notified when streams and watchers allocate or free memory. */
-    private readonly memory?: { count(flow: StreamFlow, bytes: number): void },
+    private readonly memory?: { charge(flow: StreamFlow, bytes: number): void },
   ) {
     this.#pending = new DeliveryScheduler(options.smallDeliveryBytesMax);
     this.#window = new EventWindow(options.windowBytesMax, start.revision);
@@ -187,7 +187,7 @@ export class WatchHub {
   }
 
   #packedRangesOf(id: StreamId): readonly PackedRange[] {
-    return [...(this.#streams.get(id)?.watchers.values() ?? [])].flatMap(({ requested }) => requested);
+    return [...(this.#streams.get(id)?.watchers.values() ?? [])].flatMap(({ requestedRanges: requested }) => requested);
   }
 
   /** The number of commands that the stream has carried out. */
@@ -331,7 +331,7 @@ export class WatchHub {
   }
 
   /** Returns the revision from which a node should retain its history, even if it is compacted. Only compactions move it, so the owner rarely has to notify the node. */
-  neededFrom(): Revision {
+  retainFromRevision(): Revision {
     const compactRevision = this.#compactRevision;
     if (this.#passedCompaction === compactRevision) return compactRevision;
     if (this.revision + 1 < compactRevision) return this.#passedCompaction;
@@ -344,7 +344,7 @@ export class WatchHub {
 
   /** Counts down the grace period; call it once a second. Without that limit, one subscriber that doesn't read would delay every later physical compaction. */
   tick(): void {
-    if (this.neededFrom() === this.#compactRevision) return;
+    if (this.retainFromRevision() === this.#compactRevision) return;
     this.#graceTicks += 1;
     if (this.#graceTicks < GRACE_TICKS) return;
     for (const { unsynced } of this.#lagging) for (const watcher of unsynced) watcher.wasSynced = false;
@@ -367,7 +367,7 @@ export class WatchHub {
     // The end of the chunk isn't known yet, so it may reach every watcher after its start.
     const widestChunk = { from, next: { main: Infinity as Revision, sub: 0 }, withPrevious };
     const ranges = rangesToRead(waiting.filter((watcher) => isServedBy(widestChunk, watcher)));
-    const roomBytes = chosen.stream.queue.room;
+    const roomBytes = chosen.stream.queue.freeBytes;
     return { from, withPrevious, roomBytes, ...(wasSynced && { wasSynced }), ...(ranges && { ranges }) };
   }
 
@@ -410,7 +410,7 @@ export class WatchHub {
     this.#catchUp();
     // A newer position would let the subscriber skip the items that are still queued.
     if (this.#pending.isLarge(stream))
-      return { stream: id, sequence: stream.queue.sequence, items: [], ...stream.told };
+      return { stream: id, sequence: stream.queue.sequence, items: [], ...stream.reportedPosition };
     this.#pending.delete(stream);
     return this.#delivery(stream);
   }
@@ -420,7 +420,7 @@ export class WatchHub {
     const { commands } = stream;
     const { revision } = this;
     const behind = Array.from(stream.unsynced, (watcher) => watcher.number);
-    stream.told = { commands, revision, behind };
+    stream.reportedPosition = { commands, revision, behind };
     return { stream: stream.id, sequence: stream.queue.sequence, commands, items, revision, behind };
   }
 
@@ -447,7 +447,7 @@ export class WatchHub {
     const next = command.next > 0 ? command.next : ((currentRevision + 1) as Revision);
     const watcher = new Watcher(stream, command.watcher, specs, seen, next, nextSub);
     stream.watchers.set(command.watcher, watcher);
-    for (const range of watcher.requested) this.#trackMemory(stream, estimateWatcherBytes(range));
+    for (const range of watcher.requestedRanges) this.#trackMemory(stream, estimateWatcherBytes(range));
     if (spec.prevKv) this.#prevKvWatchers.add(watcher);
     if (watcher.sub > 0) stream.partialWatcher = watcher;
     const sub = nextSub === undefined ? {} : { nextSub };
@@ -489,7 +489,7 @@ export class WatchHub {
   #deliverShared(watchers: readonly Watcher[], events: readonly WatchEvent[]): void {
     const { main } = events[0]!;
     const desync = (group: ReplayGroup): void => group.watchers.forEach((watcher) => this.#desync(watcher, main));
-    const send = (group: ReplayGroup, part: Part): boolean => {
+    const send = (group: ReplayGroup, part: ReplayPart): boolean => {
       const { stream } = group.first;
       if (stream.queue.isFull) desync(group);
       else
@@ -553,7 +553,7 @@ export class WatchHub {
     this.#replayDue.clear();
     const from = this.#windowScheduler.choose(waiting)?.next;
     if (from === undefined) return;
-    const { events, next } = this.#window.from(from, this.#compactRevision, eventsMax);
+    const { events, next } = this.#window.readFrom(from, this.#compactRevision, eventsMax);
     const served = waiting.filter((watcher) => watcher.next >= from && (watcher.next < next || next > this.revision));
     this.#replay(served, events, next);
     this.#windowScheduler.served(events.length);
@@ -635,7 +635,7 @@ export class WatchHub {
    *
    * @param revision With this part, the group has all its events up to this revision.
    */
-  #sendPart(group: ReplayGroup, part: Part, revision: Revision): boolean {
+  #sendPart(group: ReplayGroup, part: ReplayPart, revision: Revision): boolean {
     const {
       first: { stream },
       watchers,
@@ -740,7 +740,7 @@ export class WatchHub {
     else this.#removeUnsynced(watcher);
     const { stream, number } = watcher;
     if (stream.watchers.delete(number))
-      for (const range of watcher.requested) this.#trackMemory(stream, -estimateWatcherBytes(range));
+      for (const range of watcher.requestedRanges) this.#trackMemory(stream, -estimateWatcherBytes(range));
     this.#prevKvWatchers.delete(watcher);
     if (stream.partialWatcher === watcher) stream.partialWatcher = undefined;
     stream.joiner?.forget(number);
@@ -748,7 +748,7 @@ export class WatchHub {
 
   #trackMemory(stream: HubStream, bytes: number): void {
     stream.bytes += bytes;
-    this.memory?.count(stream.flow, bytes);
+    this.memory?.charge(stream.flow, bytes);
   }
 
   #push(stream: HubStream, item: WatchDelivery["items"][number]): void {
@@ -758,7 +758,7 @@ export class WatchHub {
 }
 
 /** Postpones a part: its watchers are served again later, from its first revision on. */
-function postpone({ watchers }: ReplayGroup, part: Part): void {
+function postpone({ watchers }: ReplayGroup, part: ReplayPart): void {
   for (const watcher of watchers) watcher.advance(part.first);
 }
 

@@ -5,9 +5,9 @@ import {
   create,
   event,
   EVERYTHING,
-  HubBench,
+  HubHarness,
   matches,
-  one,
+  singleKey,
   revision,
   SOURCE,
   spec,
@@ -46,7 +46,7 @@ function events(next: number): WatchItem {
 describe("WatchSubscriber", () => {
   it("accepts deliveries in order, ignores repeated ones, and breaks at a gap", () => {
     const subscriber = new WatchSubscriber();
-    subscriber.create(spec(one("a")), revision(0));
+    subscriber.create(spec(singleKey("a")), revision(0));
     subscriber.begin(stream(1));
     expect(subscriber.receive(SOURCE, delivery(1, 1, [created])).kind).toBe("items");
     expect(subscriber.receive(SOURCE, delivery(1, 1, [created])).kind).toBe("ignored");
@@ -57,7 +57,7 @@ describe("WatchSubscriber", () => {
 
   it("ignores every fan-out but the first one that serves its stream", () => {
     const subscriber = new WatchSubscriber();
-    subscriber.create(spec(one("a")), revision(0));
+    subscriber.create(spec(singleKey("a")), revision(0));
     subscriber.begin(stream(1));
     subscriber.receive(SOURCE, delivery(1, 1, [created]));
     expect(subscriber.receive(2n as SourceId, delivery(1, 2, [events(12)])).kind).toBe("ignored");
@@ -66,7 +66,7 @@ describe("WatchSubscriber", () => {
 
   it("starts a watcher of new events after the revision that its client has seen, on every stream", () => {
     const subscriber = new WatchSubscriber();
-    const number = subscriber.create(spec(one("a")), revision(0), {
+    const number = subscriber.create(spec(singleKey("a")), revision(0), {
       revision: revision(12),
       compactRevision: revision(0),
     });
@@ -80,7 +80,7 @@ describe("WatchSubscriber", () => {
   it("ends a watcher whose client knows of a compaction before the source does", () => {
     const subscriber = new WatchSubscriber();
     const seen = { revision: revision(10), compactRevision: revision(6) };
-    for (const next of [5, 6]) subscriber.create(spec(one("a")), revision(next), seen);
+    for (const next of [5, 6]) subscriber.create(spec(singleKey("a")), revision(next), seen);
     subscriber.begin(stream(1));
     const begun = [5, 6].map((next, at): WatchItem => ({
       ...created,
@@ -102,9 +102,9 @@ describe("WatchSubscriber", () => {
 
   it("repeats commands until they are confirmed", () => {
     const subscriber = new WatchSubscriber();
-    subscriber.create(spec(one("a")), revision(5));
-    expect(subscriber.begin(stream(1))).toEqual([create(1, one("a"), 5)]);
-    subscriber.create(spec(one("b")), revision(6));
+    subscriber.create(spec(singleKey("a")), revision(5));
+    expect(subscriber.begin(stream(1))).toEqual([create(1, singleKey("a"), 5)]);
+    subscriber.create(spec(singleKey("b")), revision(6));
     expect(subscriber.control()).toMatchObject({ firstCommand: 1, commands: { length: 2 } });
     subscriber.receive(SOURCE, delivery(1, 0, [], { commands: 1 }));
     expect(subscriber.control()).toMatchObject({
@@ -117,8 +117,8 @@ describe("WatchSubscriber", () => {
     const subscriber = new WatchSubscriber();
     const begin = (id: number): unknown =>
       subscriber.begin(stream(id)).map((command) => "next" in command && command.next);
-    subscriber.create(spec(one("a")), revision(0));
-    subscriber.create(spec(one("b")), revision(4));
+    subscriber.create(spec(singleKey("a")), revision(0));
+    subscriber.create(spec(singleKey("b")), revision(4));
     begin(1);
     const second: WatchItem = {
       kind: "created",
@@ -137,7 +137,7 @@ describe("WatchSubscriber", () => {
 
   it("acknowledges only deliveries of the current stream", () => {
     const subscriber = new WatchSubscriber();
-    subscriber.create(spec(one("a")), revision(0));
+    subscriber.create(spec(singleKey("a")), revision(0));
     const deliver = (id: number, sequence: number, item: WatchItem): number => {
       const received = subscriber.receive(SOURCE, delivery(id, sequence, [item]));
       return received.kind === "items" ? received.delivery : NaN;
@@ -156,7 +156,7 @@ describe("WatchSubscriber", () => {
 
   it("reports a creation once, and nothing after a cancel", () => {
     const subscriber = new WatchSubscriber();
-    const number = subscriber.create(spec(one("a")), revision(0));
+    const number = subscriber.create(spec(singleKey("a")), revision(0));
     subscriber.begin(stream(1));
     const items = (id: number, sequence: number, item: WatchItem): unknown =>
       subscriber.receive(SOURCE, delivery(id, sequence, [item]));
@@ -169,7 +169,7 @@ describe("WatchSubscriber", () => {
 });
 
 const KEYS = ["a", "b", "c"];
-const RANGES: readonly KeyRange[] = [EVERYTHING, one("a"), { key: one("b").key, rangeEnd: one("c").key }];
+const RANGES: readonly KeyRange[] = [EVERYTHING, singleKey("a"), { key: singleKey("b").key, rangeEnd: singleKey("c").key }];
 const step = fc.oneof(
   {
     weight: 6,
@@ -207,8 +207,8 @@ describe("a hub and a subscriber", () => {
             return changes;
           };
           while (last < 8) grow();
-          const newBench = (): HubBench =>
-            new HubBench(last, { windowBytesMax: 700, itemBytesMax: 12, deliveriesMax: 3 });
+          const newBench = (): HubHarness =>
+            new HubHarness(last, { windowBytesMax: 700, itemBytesMax: 12, deliveriesMax: 3 });
           let bench = newBench();
           let streams = 0;
           const subscriber = new WatchSubscriber();

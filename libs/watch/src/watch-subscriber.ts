@@ -10,7 +10,7 @@ import type {
 } from "./types";
 
 /** The result of {@link WatchSubscriber.receive}. */
-export type Received =
+export type ReceiveResult =
   | {
       readonly kind: "items";
       readonly items: readonly WatchItem[];
@@ -23,7 +23,7 @@ export type Received =
   | { readonly kind: "broken" };
 
 /** A message from the subscriber to the fan-out: its acknowledgement, and the commands that aren't confirmed yet. */
-export interface Control {
+export interface SubscriberControl {
   readonly ack: number;
   readonly firstCommand: number;
   readonly commands: readonly WatchCommand[];
@@ -150,7 +150,7 @@ export class WatchSubscriber {
   }
 
   /** Returns the next message to the source. It repeats each command until a delivery confirms it. */
-  control(): Control {
+  control(): SubscriberControl {
     return { ack: this.#consumedSequence, firstCommand: this.#firstCommand, commands: [...this.#commands] };
   }
 
@@ -173,7 +173,7 @@ export class WatchSubscriber {
     return source === this.#source;
   }
 
-  receive(source: SourceId, delivery: WatchDelivery): Received {
+  receive(source: SourceId, delivery: WatchDelivery): ReceiveResult {
     if (!this.bind(source, delivery.stream)) return { kind: "ignored" };
     const { items, sequence } = delivery;
     const expected = items.length > 0 ? this.#receivedSequence + 1 : this.#receivedSequence;

@@ -1,5 +1,5 @@
 import { IntervalTree } from "./interval-tree";
-import { adding, has, removing, visitAll, type OneOrMore } from "./one-or-more";
+import { addValue, has, removeValue, visitAll, type OneOrMore } from "./one-or-more";
 import type { PackedRange } from "./packed-range";
 
 /** Finds the watchers of a key. Watchers of a single key are in a map, watchers of ranges in a tree. */
@@ -16,7 +16,7 @@ export class WatcherIndex<T> {
     if (range.end !== undefined) return this.#ranges.add(range, value);
     const values = this.#byKey.get(range.from);
     if (has(values, value)) return;
-    this.#byKey.set(range.from, adding(values, value));
+    this.#byKey.set(range.from, addValue(values, value));
     this.#singleCount += 1;
   }
 
@@ -25,7 +25,7 @@ export class WatcherIndex<T> {
     const values = this.#byKey.get(range.from);
     if (!has(values, value)) return;
     this.#singleCount -= 1;
-    if (removing(values!, value) === undefined) this.#byKey.delete(range.from);
+    if (removeValue(values!, value) === undefined) this.#byKey.delete(range.from);
   }
 
   addAll(ranges: readonly PackedRange[], value: T): void {

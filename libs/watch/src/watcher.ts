@@ -34,7 +34,7 @@ export class HubStream {
   /** The memory of the stream and its watchers. */
   bytes = 0;
   /** The position that the last delivery reported. */
-  told: Pick<WatchDelivery, "commands" | "revision" | "behind"> = {
+  reportedPosition: Pick<WatchDelivery, "commands" | "revision" | "behind"> = {
     commands: 0,
     revision: 0 as Revision,
     behind: [],
@@ -72,7 +72,7 @@ export class Watcher {
   /** The spec of the first range. A gateway in the same process shares this object. */
   readonly spec: WatcherSpec & { readonly range: PackedRange };
   /** Only set for merged watchers, because each list takes memory. */
-  readonly #merged: Pick<Watcher, "requested" | "ranges"> | undefined;
+  readonly #merged: Pick<Watcher, "requestedRanges" | "ranges"> | undefined;
   /** The newest revision that the subscriber had seen when it created the watcher. */
   readonly seen: Revision;
 
@@ -89,15 +89,15 @@ export class Watcher {
     const range = PackedRange.of(spec.range);
     this.spec = range === spec.range ? (spec as Watcher["spec"]) : { ...spec, range };
     const requested = specs.length > 1 ? specs.map((each) => PackedRange.of(each.range)) : undefined;
-    this.#merged = requested && { requested, ranges: withoutOverlaps(requested) };
+    this.#merged = requested && { requestedRanges: requested, ranges: withoutOverlaps(requested) };
     this.seen = seen;
     this.#next = next;
     this.#sub = sub;
   }
 
   /** The ranges as the subscriber requested them: one, or those of all merged watchers. */
-  get requested(): readonly PackedRange[] {
-    return this.#merged?.requested ?? [this.spec.range];
+  get requestedRanges(): readonly PackedRange[] {
+    return this.#merged?.requestedRanges ?? [this.spec.range];
   }
 
   /** The same keys in ranges that don't overlap. Overlaps would repeat events within one item, whose size no window limits. */

@@ -29,7 +29,7 @@ export function watcher(number: number): WatcherNumber {
 
 export const EVERYTHING: KeyRange = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
 
-export function one(key: string): KeyRange {
+export function singleKey(key: string): KeyRange {
   return { key: utf8(key), rangeEnd: undefined };
 }
 
@@ -86,7 +86,7 @@ export function describeItem(item: WatchItem): string {
 }
 
 /** A hub with short methods for tests. */
-export class HubBench {
+export class HubHarness {
   readonly hub: WatchHub;
   #sent = new Map<StreamId, number>();
 
@@ -122,7 +122,7 @@ export class HubBench {
   }
 
   /** The first revision of the history that the hub needs. */
-  wantedFrom(): number | undefined {
+  nextHistoryRevision(): number | undefined {
     return this.hub.nextHistoryQuery()?.from.main;
   }
 
@@ -160,7 +160,7 @@ export class HubBench {
   }
 
   /** Takes all pending deliveries, and returns their items as text. */
-  told(): string[] {
+  deliveredItems(): string[] {
     return this.deliveries().flatMap(({ stream: id, items }) =>
       items.map((item) => `${id}/${describeItem(item)}`),
     );

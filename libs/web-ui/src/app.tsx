@@ -6,9 +6,9 @@ import { WithDecoder } from "./decoder/with-decoder";
 import { readOverview } from "./gateway/cluster";
 import { session } from "./gateway/requests";
 import { OutageContext, polled, useLive, type Live } from "./loading";
-import { useObserved } from "./observed";
+import { useObservable } from "./observed";
 import { RightsContext, useRightsSource } from "./parts/access";
-import { iconUrl, Sign } from "./parts/sign";
+import { iconUrl, StatusIcon } from "./parts/sign";
 import { Age } from "./parts/times";
 import { useRoute } from "./place";
 import { choiceOrFirst, linkTo } from "./values/place-text";
@@ -46,7 +46,7 @@ const OVERVIEW = polled(readOverview, { everyMs: 500, hiddenEveryMs: 15_000, nee
 
 export function App(): VNode {
   const overview = useLive(OVERVIEW, []);
-  const needsLogin = useObserved(session.needsLogin);
+  const needsLogin = useObservable(session.needsLogin);
   const outage = detectOutage(overview);
   const healthyAt = useRef(0);
   if (outage === undefined) healthyAt.current = overview.currentAt ?? 0;
@@ -83,7 +83,7 @@ function Layout({
         <h1>
           <small>Quorate</small> {name}{" "}
           <span class={`condition ${condition.tone}`}>
-            <Sign tone={condition.tone} /> {condition.title}
+            <StatusIcon tone={condition.tone} /> {condition.title}
           </span>
         </h1>
         <nav>

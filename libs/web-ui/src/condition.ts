@@ -1,11 +1,11 @@
 import { findProblems, getRemedyContext, summarizeHealth, type Overview } from "@quorate/inspection";
 import type { Live, Outage } from "./loading";
 
-export type Tone = "ok" | "warning" | "error" | "unknown";
+export type Severity = "ok" | "warning" | "error" | "unknown";
 
 /** The cluster's health in a word or two, for the heading and the browser's tab. */
 export interface Condition {
-  readonly tone: Tone;
+  readonly tone: Severity;
   readonly title: string;
 }
 

@@ -9,8 +9,8 @@ import { backOffMs } from "@quorate/base";
 import { createContext } from "preact";
 import { useContext, useEffect, useMemo, useState } from "preact/hooks";
 import { RefusedError, session } from "./gateway/requests";
-import { NEEDS, type Need, type Source } from "./gateway/source";
-import { Observed, useObserved } from "./observed";
+import { REQUIREMENTS, type Requirement, type Source } from "./gateway/source";
+import { ObservableValue, useObservable } from "./observed";
 
 export interface Live<T> {
   /** The last value. It stays after an error. */
@@ -23,7 +23,7 @@ export interface Live<T> {
 
 /** What the overview shows to be unavailable. Sources that need it count as stale, and all sources restart when an outage begins or ends. */
 export interface Outage {
-  readonly lacks: Need;
+  readonly lacks: Requirement;
   readonly error: Error;
   /** The time of the last overview without an outage. */
   readonly since: number;
@@ -36,7 +36,7 @@ const HIDDEN_RETRY_MS = 15_000;
 /** A run that has worked for this long resets the back-off. */
 const STABLE_MS = 5000;
 
-const reloads = new Observed(0);
+const reloads = new ObservableValue(0);
 
 /** Restarts all sources at once, such as after a write. */
 export function reloadAll(): void {
@@ -51,9 +51,9 @@ export function reloadAll(): void {
 export function useLive<T>(source: Source<T>, inputs: readonly unknown[]): Live<T> {
   const anyOutage = useContext(OutageContext);
   const outage =
-    anyOutage && NEEDS.indexOf(anyOutage.lacks) <= NEEDS.indexOf(source.needs) ? anyOutage : undefined;
-  const reload = useObserved(reloads);
-  const needsLogin = useObserved(session.needsLogin);
+    anyOutage && REQUIREMENTS.indexOf(anyOutage.lacks) <= REQUIREMENTS.indexOf(source.needs) ? anyOutage : undefined;
+  const reload = useObservable(reloads);
+  const needsLogin = useObservable(session.needsLogin);
   const state = useMemo<{ live: Live<T> }>(() => ({ live: {} }), inputs);
   const [, setRendered] = useState<Live<T>>();
   useEffect(() => {
@@ -77,12 +77,12 @@ export function useLive<T>(source: Source<T>, inputs: readonly unknown[]): Live<
     return () => abort.abort();
   }, [state, anyOutage?.lacks, reload, needsLogin]);
   const { live } = state;
-  return outage === undefined || isFinal(live.error) ? live : { ...live, error: outage.error };
+  return outage === undefined || isPermanentError(live.error) ? live : { ...live, error: outage.error };
 }
 
 /** Returns true if a retry can't help. */
-export function isFinal(error: Error | undefined): boolean {
-  return error instanceof RefusedError && error.isFinal;
+export function isPermanentError(error: Error | undefined): boolean {
+  return error instanceof RefusedError && error.isPermanent;
 }
 
 /**
@@ -118,25 +118,25 @@ async function runWithRetries<T>(
       };
       show(live);
     }
-    if (isFinal(live.error)) return;
+    if (isPermanentError(live.error)) return;
     if (Date.now() - workedSince > STABLE_MS) failures = 1;
     await pause(backOffMs(BACK_OFF, failures), HIDDEN_RETRY_MS, signal);
   }
 }
 
-export interface Polling {
+export interface PollingOptions {
   /** The polling interval. By default the value is loaded only once. */
   readonly everyMs?: number;
   /** The polling interval in a hidden tab. By default polling pauses until the tab is visible. */
   readonly hiddenEveryMs?: number;
   /** What the source needs to stay up to date. Default: a leader. */
-  readonly needs?: Exclude<Need, "watches">;
+  readonly needs?: Exclude<Requirement, "watches">;
 }
 
 /** Returns a source that polls `load`. */
 export function polled<T>(
   load: (signal: AbortSignal, last: T | undefined) => Promise<T>,
-  { everyMs, hiddenEveryMs = Infinity, needs = "leader" }: Polling,
+  { everyMs, hiddenEveryMs = Infinity, needs = "leader" }: PollingOptions,
 ): Source<T> {
   return {
     needs,

@@ -1,7 +1,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 
 /** An observable value that lives outside the components, such as the current route. Components that read it with {@link useObservable} render again when it changes. */
-export class Observed<T> {
+export class ObservableValue<T> {
   readonly #listeners = new Set<() => void>();
   #value: T;
 
@@ -26,7 +26,7 @@ export class Observed<T> {
   }
 }
 
-export function useObserved<T>(observable: Observed<T>): T {
+export function useObservable<T>(observable: ObservableValue<T>): T {
   const [, setRendered] = useState(observable.value);
   useLayoutEffect(() => {
     const onChange = (): void => setRendered(observable.value);

@@ -1,12 +1,12 @@
 // The router. The URL's hash is the only store of what a view shows. Two things stay out of it on purpose, so that a link can't turn them on: whether editing is allowed, and whether a Secret's data are shown.
-import { Observed, useObserved } from "./observed";
+import { ObservableValue, useObservable } from "./observed";
 import { linkTo, parseRoute, type ViewRoute } from "./values/place-text";
 
-const currentRoute = new Observed(parseRoute(location.hash));
+const currentRoute = new ObservableValue(parseRoute(location.hash));
 addEventListener("hashchange", syncFromHash);
 
 export function useRoute(): ViewRoute {
-  return useObserved(currentRoute);
+  return useObservable(currentRoute);
 }
 
 /** Navigates to a route. The back button returns to the current one. */
@@ -16,7 +16,7 @@ export function goTo(route: ViewRoute): void {
 }
 
 /** Replaces the current route without a new history entry, for a detail such as an expanded directory. */
-export function adjustTo(route: ViewRoute): void {
+export function replaceRoute(route: ViewRoute): void {
   history.replaceState(null, "", linkTo(route));
   syncFromHash();
 }

@@ -18,7 +18,7 @@ export {
 } from "./etcd-api/etcd-responses";
 export * from "./feed/publisher-election";
 export * from "./feed/feed";
-export { failureOf, mayFollowEffect, type Failure, type LeaderRefusal } from "./node/failures";
+export { failureOf, mayHaveTakenEffect, type Failure, type LeaderRefusal } from "./node/failures";
 export {
   decodeApplyReport,
   encodeApplyReport,
@@ -59,11 +59,11 @@ export {
 export * from "./peers/snapshot-chunks";
 export * from "./subjects/subjects";
 export * from "./etcd-api/watch-responses";
-export { isHistoryToBlame, reservedStoreBytes, type Room } from "./node/room";
+export { wouldCompactionHelp, reservedStoreBytes, type StoreCapacity } from "./node/room";
 export {
   decodeChunkPart,
   encodeChunkPart,
-  readingHeaders,
+  readTimeHeaders,
   parseReadTimeMs,
   type ChunkPart,
   type PartRange,

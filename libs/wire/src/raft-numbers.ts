@@ -6,7 +6,7 @@ export function termFromWire(value: WireInt64 | null | undefined): Term {
 }
 
 /** Converts a member id. Returns `undefined` for 0, which is never a member id and means "unknown". */
-export function knownMember(value: WireInt64): MemberId | undefined {
+export function optionalMemberId(value: WireInt64): MemberId | undefined {
   const id = unsignedId(value);
   return id === 0n ? undefined : (id as MemberId);
 }

@@ -8,7 +8,7 @@
 import type { StoredObject, WitnessStore } from "./witness-store";
 
 /** What one voter has seen in a race. Each swap claims the object for a fictitious half, which is only a number. */
-export interface Contest {
+export interface RaceResult {
   readonly isMissing: boolean;
   /** The halves whose swap the store has accepted, and the one that the voter has read afterwards. */
   readonly winners: readonly bigint[];
@@ -17,7 +17,7 @@ export interface Contest {
 export interface Contender {
   readonly name: string;
   /** Lets the voter run {@link contend}. */
-  contend(object: string, halves: readonly bigint[]): Promise<Contest>;
+  contend(object: string, halves: readonly bigint[]): Promise<RaceResult>;
 }
 
 /** How many objects are raced for at once, and in how many rounds. The test then takes about 25 round trips to the store. */
@@ -30,7 +30,7 @@ export async function contend(
   name: string,
   halves: readonly bigint[],
   signal: AbortSignal,
-): Promise<Contest> {
+): Promise<RaceResult> {
   const before = await store.read(name, signal);
   if (before.kind !== "open") return { isMissing: before.kind === "missing", winners: claimingHalf(before) };
   const accepted = await Promise.all(halves.map((half) => store.swap(name, before.version, [half], signal)));

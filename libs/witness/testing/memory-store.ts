@@ -7,17 +7,17 @@ const NOTES = new WeakMap<object, Map<string, string>>();
 export class MemoryStore implements WitnessStore {
   readonly #notes: Map<string, string>;
 
-  /** @param travel Runs the effect of a request at some time, or never, and may lose its response. */
+  /** @param runRemotely Runs the effect of a request at some time, or never, and may lose its response. */
   constructor(
     readonly objects = new Map<string, StoredObject>(),
-    private readonly travel: <T>(effect: () => T, isRead?: true) => Promise<T> = async (effect) => effect(),
+    private readonly runRemotely: <T>(effect: () => T, isRead?: true) => Promise<T> = async (effect) => effect(),
   ) {
     this.#notes = NOTES.get(objects) ?? new Map<string, string>();
     NOTES.set(objects, this.#notes);
   }
 
   create(name: string): Promise<boolean> {
-    return this.travel(() => {
+    return this.runRemotely(() => {
       if (this.objects.has(name)) return false;
       this.objects.set(name, { kind: "open", version: name });
       return true;
@@ -25,11 +25,11 @@ export class MemoryStore implements WitnessStore {
   }
 
   read(name: string): Promise<StoredObject> {
-    return this.travel(() => this.objects.get(name) ?? { kind: "missing" }, true);
+    return this.runRemotely(() => this.objects.get(name) ?? { kind: "missing" }, true);
   }
 
   swap(name: string, _version: string, half: readonly bigint[]): Promise<boolean> {
-    return this.travel(() => {
+    return this.runRemotely(() => {
       if (this.objects.get(name)?.kind !== "open") return false;
       this.objects.set(name, { kind: "claimed", half });
       return true;
@@ -37,15 +37,15 @@ export class MemoryStore implements WitnessStore {
   }
 
   delete(name: string): Promise<void> {
-    return this.travel(() => void this.objects.delete(name));
+    return this.runRemotely(() => void this.objects.delete(name));
   }
 
   readNote(name: string, member: bigint): Promise<string | undefined> {
-    return this.travel(() => this.objects.get(name) && this.#notes.get(`${name} ${member}`), true);
+    return this.runRemotely(() => this.objects.get(name) && this.#notes.get(`${name} ${member}`), true);
   }
 
   writeNote(name: string, member: bigint, text: string): Promise<void> {
-    return this.travel(() => void this.#notes.set(`${name} ${member}`, text));
+    return this.runRemotely(() => void this.#notes.set(`${name} ${member}`, text));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {}

@@ -2,7 +2,7 @@ import { readNotes, writeNote, type ProgressNote } from "../src/notes";
 import { contend, testStore } from "../src/store-test";
 import { claimObject, type WitnessStore } from "../src/witness-store";
 
-export const NEVER: AbortSignal = new AbortController().signal;
+export const NEVER_ABORTED: AbortSignal = new AbortController().signal;
 
 const NOTE: ProgressNote = {
   member: 0xffff_ffff_ffff_ffa1n,
@@ -21,9 +21,9 @@ const NOTE_OF_FORMAT_1 =
 export function testAsVoters(...stores: WitnessStore[]): Promise<void> {
   const contenders = stores.map((store, index) => ({
     name: `m${index + 1}`,
-    contend: (name: string, halves: readonly bigint[]) => contend(store, name, halves, NEVER),
+    contend: (name: string, halves: readonly bigint[]) => contend(store, name, halves, NEVER_ABORTED),
   }));
-  return testStore(stores[0]!, "test", contenders, NEVER);
+  return testStore(stores[0]!, "test", contenders, NEVER_ABORTED);
 }
 
 /**
@@ -42,49 +42,49 @@ export function describeWitnessStore(
 
     it("gives an object to the first half that claims it, and tells the other one", async () => {
       const half = [0xffff_ffff_ffff_ffffn, 2n];
-      await storeA.create("object", NEVER);
-      expect(await claimObject(storeA, "object", half, NEVER)).toEqual({ kind: "claimed", half });
-      expect(await claimObject(storeB, "object", [3n, 4n], NEVER)).toMatchObject({ kind: "claimed", half });
+      await storeA.create("object", NEVER_ABORTED);
+      expect(await claimObject(storeA, "object", half, NEVER_ABORTED)).toEqual({ kind: "claimed", half });
+      expect(await claimObject(storeB, "object", [3n, 4n], NEVER_ABORTED)).toMatchObject({ kind: "claimed", half });
     });
 
     it("grants nothing for an object that is missing, and doesn't create it", async () => {
-      await storeA.create("object", NEVER);
-      await storeA.delete("object", NEVER);
-      await storeA.delete("object", NEVER);
-      expect(await claimObject(storeB, "object", [1n], NEVER)).toEqual({ kind: "missing" });
-      expect(await storeA.read("object", NEVER)).toEqual({ kind: "missing" });
+      await storeA.create("object", NEVER_ABORTED);
+      await storeA.delete("object", NEVER_ABORTED);
+      await storeA.delete("object", NEVER_ABORTED);
+      expect(await claimObject(storeB, "object", [1n], NEVER_ABORTED)).toEqual({ kind: "missing" });
+      expect(await storeA.read("object", NEVER_ABORTED)).toEqual({ kind: "missing" });
     });
 
     it("shows the latest note of each voter to the others, before and after a claim", async () => {
       const second: ProgressNote = { ...NOTE, member: 2n, mark: undefined };
       const later: ProgressNote = { ...NOTE, committed: { term: 4, index: 5 }, isStopped: false };
       const voters = [NOTE.member, 3n, second.member];
-      await storeA.create("object", NEVER);
-      await writeNote(storeA, "object", NOTE, NEVER);
-      await writeNote(storeB, "object", second, NEVER);
-      expect(await readNotes(storeB, "object", voters, NEVER)).toEqual([NOTE, second]);
-      expect(await claimObject(storeB, "object", [2n], NEVER)).toEqual({ kind: "claimed", half: [2n] });
-      await writeNote(storeA, "object", later, NEVER);
-      expect(await readNotes(storeB, "object", voters, NEVER)).toEqual([later, second]);
-      expect(await storeA.read("object", NEVER)).toMatchObject({ kind: "claimed", half: [2n] });
+      await storeA.create("object", NEVER_ABORTED);
+      await writeNote(storeA, "object", NOTE, NEVER_ABORTED);
+      await writeNote(storeB, "object", second, NEVER_ABORTED);
+      expect(await readNotes(storeB, "object", voters, NEVER_ABORTED)).toEqual([NOTE, second]);
+      expect(await claimObject(storeB, "object", [2n], NEVER_ABORTED)).toEqual({ kind: "claimed", half: [2n] });
+      await writeNote(storeA, "object", later, NEVER_ABORTED);
+      expect(await readNotes(storeB, "object", voters, NEVER_ABORTED)).toEqual([later, second]);
+      expect(await storeA.read("object", NEVER_ABORTED)).toMatchObject({ kind: "claimed", half: [2n] });
     });
 
     it("deletes the notes of an object with it, and no others", async () => {
       for (const name of ["object", "object-2"]) {
-        await storeA.create(name, NEVER);
-        for (const member of [1n, 2n]) await storeA.writeNote(name, member, name, NEVER);
+        await storeA.create(name, NEVER_ABORTED);
+        for (const member of [1n, 2n]) await storeA.writeNote(name, member, name, NEVER_ABORTED);
       }
-      await storeB.delete("object", NEVER);
+      await storeB.delete("object", NEVER_ABORTED);
       for (const member of [1n, 2n]) {
-        expect(await storeA.readNote("object", member, NEVER)).toBeUndefined();
-        expect(await storeA.readNote("object-2", member, NEVER)).toBe("object-2");
+        expect(await storeA.readNote("object", member, NEVER_ABORTED)).toBeUndefined();
+        expect(await storeA.readNote("object-2", member, NEVER_ABORTED)).toBe("object-2");
       }
     });
 
     it("keeps no note of an object that is missing", async () => {
-      await storeA.writeNote("object", 1n, "late", NEVER);
-      expect(await storeB.readNote("object", 1n, NEVER)).toBeUndefined();
-      expect(await storeB.create("object", NEVER)).toBe(true);
+      await storeA.writeNote("object", 1n, "late", NEVER_ABORTED);
+      expect(await storeB.readNote("object", 1n, NEVER_ABORTED)).toBeUndefined();
+      expect(await storeB.create("object", NEVER_ABORTED)).toBe(true);
     });
 
     it("reads a note of format 1, and ignores those that are corrupt or of another format", async () => {
@@ -97,10 +97,10 @@ export function describeWitnessStore(
         NOTE_OF_FORMAT_1.replace('"term":3', '"term":"3"'),
       ];
       const members = ignored.map((_, index) => BigInt(index + 1));
-      await storeA.create("object", NEVER);
-      for (const [index, text] of ignored.entries()) await storeA.writeNote("object", members[index]!, text, NEVER);
-      await storeA.writeNote("object", NOTE.member, NOTE_OF_FORMAT_1, NEVER);
-      expect(await readNotes(storeB, "object", [...members, NOTE.member], NEVER)).toEqual([NOTE]);
+      await storeA.create("object", NEVER_ABORTED);
+      for (const [index, text] of ignored.entries()) await storeA.writeNote("object", members[index]!, text, NEVER_ABORTED);
+      await storeA.writeNote("object", NOTE.member, NOTE_OF_FORMAT_1, NEVER_ABORTED);
+      expect(await readNotes(storeB, "object", [...members, NOTE.member], NEVER_ABORTED)).toEqual([NOTE]);
     });
 
     it("passes the test of a store", async () => {

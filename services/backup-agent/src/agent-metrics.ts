@@ -1,7 +1,7 @@
 import type { BackupKind, BackupRecord } from "@quorate/backup";
 import { Histogram } from "@quorate/base";
 import type { Counter, MetricRegistry } from "@quorate/telemetry";
-import { DOUBT_REASONS, type Doubt } from "./agent-status";
+import { UNCONFIRMED_REASONS, type UnconfirmedReason } from "./agent-status";
 
 const DURATION_SECONDS = [0.1, 0.5, 1, 5, 15, 60, 300, 900, 3600];
 
@@ -18,7 +18,7 @@ export interface AgentGauges {
   readonly isContinuous: boolean;
   /** `undefined` on a standby agent. */
   readonly lagMs: number | undefined;
-  readonly doubt: Doubt | undefined;
+  readonly unconfirmedReason: UnconfirmedReason | undefined;
 }
 
 /** The metrics of an agent: `quorate_backup_*`. */
@@ -92,8 +92,8 @@ export class AgentMetrics {
       "quorate_backup_unconfirmed",
       "1 for the reason why the agent has no evidence that a restore gives the cluster's writes, else 0.",
       () => {
-        const { doubt } = read();
-        return DOUBT_REASONS.map((reason) => ({
+        const { unconfirmedReason: doubt } = read();
+        return UNCONFIRMED_REASONS.map((reason) => ({
           labels: { reason },
           value: Number(doubt?.reason === reason),
         }));

@@ -104,7 +104,7 @@ export class AgentServer {
       );
     this.dependencies.request({
       kind: request.full || request.beginAnew ? "full" : "incremental",
-      beginsAnew: request.beginAnew,
+      acceptsLoss: request.beginAnew,
       bytesPerSecond: request.bytesPerSecond === 0 ? Infinity : request.bytesPerSecond,
       trace: parseTraceContext(headerOf(message.headers, "traceparent")),
       notify: (notice) => this.#respond(to, notice),

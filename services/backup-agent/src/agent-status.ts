@@ -13,11 +13,11 @@ export interface BackupSummary {
   readonly encrypted: boolean;
 }
 
-export const DOUBT_REASONS = ["no-member", "no-leader", "chain", "target"] as const;
+export const UNCONFIRMED_REASONS = ["no-member", "no-leader", "chain", "target"] as const;
 
 /** Why the cluster doesn't count as backed up. */
-export interface Doubt {
-  readonly reason: (typeof DOUBT_REASONS)[number];
+export interface UnconfirmedReason {
+  readonly reason: (typeof UNCONFIRMED_REASONS)[number];
   readonly text: string;
 }
 

@@ -9,7 +9,7 @@ import {
 } from "@quorate/backup";
 import type { TimelineQuery } from "@quorate/inspection";
 import type { MemberId } from "@quorate/raft";
-import { decodeNodeQuestion } from "@quorate/wire";
+import { decodeNodeQuery } from "@quorate/wire";
 import { sampleManifest, storedManifest } from "../../../libs/backup/testing/sample-backups";
 import { cronSchedule } from "./cron-schedule";
 import { CLUSTER, HASH, type ScriptedCluster, SUBJECTS } from "../testing/scripted-cluster";
@@ -132,7 +132,7 @@ describe("BackupAgent", () => {
     const bed = new TestBed();
     const told: string[] = [];
     bed.client.subscribe(SUBJECTS.node(1n as MemberId, "status"), ({ payload }) => {
-      const question = decodeNodeQuestion(payload);
+      const question = decodeNodeQuery(payload);
       const query = JSON.parse(question.kind === "timeline" ? question.query : "{}") as TimelineQuery;
       for (const { kind, text } of query.told ?? []) told.push(`${kind}: ${text}`);
     });
@@ -276,7 +276,7 @@ describe("BackupAgent", () => {
     const reason = "Cannot use share: away";
     expect(notices.at(-1)).toEqual({ kind: "failed", reason });
     expect((await bed.status())?.lastFailure?.reason).toBe(reason);
-    expect([agent.targetFault, agent.standstill]).toEqual([reason, undefined]);
+    expect([agent.targetFault, agent.stallReason]).toEqual([reason, undefined]);
     expect(bed.registry.text()).toContain("quorate_backup_target_failing 1");
 
     open.mockResolvedValue(bed.store);
@@ -397,7 +397,7 @@ describe("BackupAgent", () => {
     await bed.pass(30 * SECOND);
     bed.network.disconnect("a");
     await bed.pass(9 * MINUTE);
-    expect([agent.fault, agent.standstill]).toEqual([
+    expect([agent.fault, agent.stallReason]).toEqual([
       expect.stringMatching(/^no backup for \d+ s/),
       expect.stringMatching(/^no connection to a broker for \d+ s/),
     ]);
@@ -405,7 +405,7 @@ describe("BackupAgent", () => {
     bed.cluster.revision = 6;
     bed.network.reconnect("a");
     await bed.pass(2 * MINUTE);
-    expect([agent.fault, agent.standstill]).toEqual([undefined, undefined]);
+    expect([agent.fault, agent.stallReason]).toEqual([undefined, undefined]);
     expect(await bed.backups()).toEqual(["full 5", "incremental 6"]);
   }, 60_000);
 
@@ -487,7 +487,7 @@ it.each([
   "a requested backup runs %s, and scheduled ones keep theirs",
   async (_what, bytesPerSecondMax, wanted, rate) => {
     let last: unknown;
-    const counting = jest.spyOn(BytePacer.prototype, "count").mockImplementation(function (this: object) {
+    const counting = jest.spyOn(BytePacer.prototype, "charge").mockImplementation(function (this: object) {
       last = Reflect.get(this, "bytesPerSecond");
     });
     const lastRateIn = async (ms: number): Promise<unknown> => {

@@ -5,12 +5,12 @@ import {
   type BlobStore,
   type RetentionPolicy,
 } from "@quorate/backup";
-import { utf8, type Clock, type Timer, everyBeat } from "@quorate/base";
+import { utf8, type Clock, type Timer, setAlignedInterval } from "@quorate/base";
 import type { BackupRecency, StatusReports } from "@quorate/inspection";
 import { describeProcess } from "@quorate/service";
-import { contained, type Logger, type MetricRegistry, type Tracer } from "@quorate/telemetry";
+import { guardTelemetry, type Logger, type MetricRegistry, type Tracer } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
-import { encodeNodeQuestion, type NodeMember, type Subjects } from "@quorate/wire";
+import { encodeNodeQuery, type NodeMember, type Subjects } from "@quorate/wire";
 import { AgentElection } from "./actors/agent-election";
 import { BackupEvidence } from "./actors/backup-evidence";
 import { BackupHealth, type BackupHealthDependencies } from "./actors/backup-health";
@@ -20,16 +20,16 @@ import { BackupWriter } from "./actors/backup-writer";
 import { ContinuousBackup } from "./actors/continuous-backup";
 import { DueRuns, type DueRunsOptions } from "./actors/due-runs";
 import { HistoryTracker } from "./actors/history-tracker";
-import { OldBackups } from "./actors/old-backups";
+import { BackupRetention } from "./actors/old-backups";
 import { SegmentMerger } from "./actors/piece-merger";
 import { RevisionTimestamps } from "./actors/revision-marks";
 import { TargetGuard } from "./actors/target-guard";
-import { TargetWatch } from "./actors/target-watch";
+import { TargetMonitor } from "./actors/target-watch";
 import { Verification, type VerificationDependencies } from "./actors/verification";
 
 import { AgentServer } from "./agent-server";
 import { AgentMetrics, type AgentGauges } from "./agent-metrics";
-import { summarizeBackup, type AgentStatus, type Doubt } from "./agent-status";
+import { summarizeBackup, type AgentStatus, type UnconfirmedReason } from "./agent-status";
 import { BackupEvents } from "./backup-events";
 import { MemberSource } from "./source/member-source";
 import { SourceError } from "./source/backup-source";
@@ -92,7 +92,7 @@ export class BackupAgent {
   readonly #merger: SegmentMerger;
   readonly #health: BackupHealth;
   readonly #catalog: BackupCatalog;
-  readonly #monitor: TargetWatch;
+  readonly #monitor: TargetMonitor;
   readonly #guard: TargetGuard;
   readonly #evidence: BackupEvidence;
   readonly #metrics: AgentMetrics;
@@ -133,7 +133,7 @@ export class BackupAgent {
         utf8(JSON.stringify({ event, cluster, agent: options.name, time: wall.wallNow(), ...details })),
       );
     const basics = { repository, catalog, clock, wall, logger, tracer, publish, signal: abort.signal };
-    const failed = (text: string): void => void this.#source.tell(events.failed(text));
+    const failed = (text: string): void => void this.#source.addToTimeline(events.failedEvent(text));
     this.#health = new BackupHealth(lateAfterMs, { ...basics, failed });
     const guard = new TargetGuard(
       { target: options.targetAddress, agent: options.name, host: options.host },
@@ -152,7 +152,7 @@ export class BackupAgent {
     const tracker = new HistoryTracker(shared);
     const merger = new SegmentMerger(shared);
     this.#merger = merger;
-    const watch = new TargetWatch({ ...shared, tracker, merger });
+    const watch = new TargetMonitor({ ...shared, tracker, merger });
     this.#monitor = watch;
     const evidence = new BackupEvidence({
       ...shared,
@@ -181,22 +181,22 @@ export class BackupAgent {
         abort,
         continuous,
         merger,
-        watch,
+        monitor: watch,
         evidence,
-        due: this.#due,
-        old: new OldBackups(retention, { ...shared, watch }),
+        dueRuns: this.#due,
+        retention: new BackupRetention(retention, { ...shared, monitor: watch }),
         run: new BackupRun(options, {
           ...shared,
           writer,
           tracker,
-          joining: continuous?.joining.bind(continuous),
+          prepareStreamChoice: continuous?.prepareStreamChoice.bind(continuous),
         }),
         verification: new Verification(scratchDirectory, {
           ...shared,
           restore: dependencies.restore,
-          mustYield: () => continuous?.lacksBase === true,
+          isFullBackupUrgent: () => continuous?.lacksBase === true,
         }),
-        made: (backup) => void this.#source.tell(events.made(backup)),
+        onBackupMade: (backup) => void this.#source.addToTimeline(events.madeEvent(backup)),
       },
     );
     this.#server = new AgentServer({
@@ -215,18 +215,18 @@ export class BackupAgent {
 
   /** Says why the store can't be used; `undefined` if the last run could use it, and on a standby agent. */
   get targetFault(): string | undefined {
-    return (this.#election.role === "standby" ? undefined : this.#guard.loss) ?? this.#health.targetTrouble;
+    return (this.#election.role === "standby" ? undefined : this.#guard.loss) ?? this.#health.targetProblem;
   }
 
   /** Says why this process should be restarted; `undefined` if it works. */
-  get standstill(): string | undefined {
+  get stallReason(): string | undefined {
     const { clock } = this.dependencies;
     const { lateAfterMs } = this.options;
     const disconnectedMs = clock.now() - (this.#disconnectedAt ?? clock.now());
     if (disconnectedMs > lateAfterMs)
       return `no connection to a broker for ${Math.floor(disconnectedMs / 1000)} s`;
     const { running } = this;
-    const msSinceProgress = Math.max(this.#scheduler.stillMs, this.#continuous?.stillMs ?? 0);
+    const msSinceProgress = Math.max(this.#scheduler.msSinceProgress, this.#continuous?.msSinceProgress ?? 0);
     if (msSinceProgress <= Math.max(lateAfterMs, RUN_STUCK_MS)) return undefined;
     return `no progress for ${Math.floor(msSinceProgress / 1000)} s (${running})`;
   }
@@ -259,8 +259,8 @@ export class BackupAgent {
     this.#election.start();
     const { clock } = this.dependencies;
     this.#timers.push(
-      everyBeat(clock, TICK_MS, () => this.#tick()),
-      everyBeat(clock, POLL_INTERVAL_MS, () => void this.#poll()),
+      setAlignedInterval(clock, TICK_MS, () => this.#tick()),
+      setAlignedInterval(clock, POLL_INTERVAL_MS, () => void this.#poll()),
     );
   }
 
@@ -294,11 +294,11 @@ export class BackupAgent {
   }
 
   #checkStall(): void {
-    const { location, trouble: retryReason } = this.dependencies.store;
-    const msSinceProgress = this.#continuous?.stillMs ?? 0;
+    const { location, retryReason } = this.dependencies.store;
+    const msSinceProgress = this.#continuous?.msSinceProgress ?? 0;
     const why =
       retryReason ?? (msSinceProgress > SEGMENT_STUCK_MS ? `no progress for ${Math.floor(msSinceProgress / 1000)} s` : undefined);
-    if (this.#health.stalled(why && `Cannot use ${location}: ${why}`)) this.#metrics.runs.failed.value += 1;
+    if (this.#health.checkStall(why && `Cannot use ${location}: ${why}`)) this.#metrics.runs.failed.value += 1;
   }
 
   #serve(): void {
@@ -322,7 +322,7 @@ export class BackupAgent {
     if (this.#election.role !== "active" || this.#isPolling) return;
     this.#isPolling = true;
     try {
-      const last = this.#catalog.own?.made.at(-1);
+      const last = this.#catalog.ownHistory?.ownBackups.at(-1);
       const view = await this.#source.survey();
       const time = this.dependencies.wall.wallNow();
       // Without a leader and an up-to-date view the revision may be stale, and a restore to this time would treat it as exact.
@@ -331,12 +331,12 @@ export class BackupAgent {
       };
       // A timestamp with the revision of the last segment also asserts that users, roles and quotas were unchanged. Only a comparison shows that, so `step` adds it.
       if (view.revision > (this.#continuous?.revision ?? 0)) addTimestamp();
-      this.#evidence.saw(view, last);
+      this.#evidence.observe(view, last);
       if (this.#scheduler.isOpen) this.#continuous?.step(view, addTimestamp);
-      contained("metrics", () => this.#report(view.members));
+      guardTelemetry("metrics", () => this.#report(view.members));
     } catch (error) {
       if (!(error instanceof SourceError)) throw error; // no member answered, so the revision is unknown
-      this.#continuous?.failed(error);
+      this.#continuous?.recordFailure(error);
     } finally {
       this.#isPolling = false;
     }
@@ -347,7 +347,7 @@ export class BackupAgent {
     const { transport, subjects } = this.dependencies;
     const status: StatusReports["backups"] = { ...this.#status(), process: describeProcess(transport) };
     const report = { sender: this.#self.id, kind: "backups", json: JSON.stringify(status) };
-    const request = encodeNodeQuestion({ kind: "leave-note", note: report });
+    const request = encodeNodeQuery({ kind: "leave-note", note: report });
     for (const { id } of members) transport.publish(subjects.node(id, "status"), request);
   }
 
@@ -355,8 +355,8 @@ export class BackupAgent {
     return this.#election.role === "standby" ? undefined : this.#evidence.lagMs;
   }
 
-  get #unconfirmedReason(): Doubt | undefined {
-    return this.#election.role === "standby" ? undefined : this.#evidence.doubt;
+  get #unconfirmedReason(): UnconfirmedReason | undefined {
+    return this.#election.role === "standby" ? undefined : this.#evidence.unconfirmedReason;
   }
 
   #gauges(): AgentGauges {
@@ -371,14 +371,14 @@ export class BackupAgent {
       backups: count,
       isContinuous: this.#continuous !== undefined,
       lagMs: this.#lagMs,
-      doubt: this.#unconfirmedReason,
+      unconfirmedReason: this.#unconfirmedReason,
     };
   }
 
   #status(): AgentStatus {
     const { last, running } = this.#scheduler;
     const { lateness, successAt, failure, verification } = this.#health;
-    const { own, running: cluster, problems } = this.#catalog;
+    const { ownHistory: own, running: cluster, problems } = this.#catalog;
     // Backups with a former key are intact, and are meant to stay.
     const unusable = problems.filter(({ error }) => error.code !== "backup-key");
     return {

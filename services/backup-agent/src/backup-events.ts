@@ -1,5 +1,5 @@
 import type { BackupKind } from "@quorate/backup";
-import { sizeText, sumId, type EventRecord } from "@quorate/inspection";
+import { sizeText, aggregatedEventId, type EventRecord } from "@quorate/inspection";
 
 export interface MadeBackup {
   readonly id: string;
@@ -14,20 +14,20 @@ export class BackupEvents {
 
   /** @param processId The key under which this process counts its failures. It must differ between processes. */
   constructor(
-    private readonly counter: string,
+    private readonly processId: string,
     private readonly location: string,
     private readonly wallClock: () => number,
   ) {}
 
-  made({ id, kind, revision, bytes }: MadeBackup): EventRecord {
+  madeEvent({ id, kind, revision, bytes }: MadeBackup): EventRecord {
     const text = `${kind} backup ${id} of revision ${revision} was made in ${this.location} (${sizeText(bytes)})`;
     return { id: `backup/${id}`, time: this.wallClock(), kind: "backup", text };
   }
 
   /** A failed backup is soon tried again, so failures are summed up. */
-  failed(text: string): EventRecord {
+  failedEvent(text: string): EventRecord {
     const time = this.wallClock();
-    const id = sumId("backup-failed", time);
+    const id = aggregatedEventId("backup-failed", time);
     this.#failures = { id, count: id === this.#failures.id ? this.#failures.count + 1 : 1 };
     return {
       id,
@@ -35,7 +35,7 @@ export class BackupEvents {
       until: time,
       kind: "backup-failed",
       text,
-      counts: { [this.counter]: this.#failures.count },
+      counts: { [this.processId]: this.#failures.count },
     };
   }
 }

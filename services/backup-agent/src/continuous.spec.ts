@@ -2,8 +2,8 @@ import { pause, utf8 } from "@quorate/base";
 import { BackupKey, BackupRepository, BlobStoreError, chainTo, type BlobStore } from "@quorate/backup";
 import type { TimelineQuery } from "@quorate/inspection";
 import type { MemberId } from "@quorate/raft";
-import { decodeNodeQuestion } from "@quorate/wire";
-import { listed } from "../../../libs/backup/testing/blob-store.contract";
+import { decodeNodeQuery } from "@quorate/wire";
+import { listBlobs } from "../../../libs/backup/testing/blob-store.contract";
 import { CLUSTER, SUBJECTS } from "../testing/scripted-cluster";
 import { MINUTE, SECOND, TestBed } from "../testing/test-bed";
 import type { AgentOptions } from "./agent";
@@ -31,7 +31,7 @@ class ContinuousBed extends TestBed {
     super();
     this.idleStepMs = 100;
     this.client.subscribe(SUBJECTS.node(1n as MemberId, "status"), ({ payload }) => {
-      const question = payload.length > 0 ? decodeNodeQuestion(Uint8Array.from(payload)) : undefined;
+      const question = payload.length > 0 ? decodeNodeQuery(Uint8Array.from(payload)) : undefined;
       if (question?.kind === "timeline")
         this.timeline.push((JSON.parse(question.query) as TimelineQuery).told![0]!.text);
     });
@@ -93,7 +93,7 @@ describe("a continuous backup", () => {
       [],
     );
     expect(bed.timeline).toEqual([expect.stringMatching(/^full backup/)]);
-    expect((await listed(bed.store, `${CLUSTER}/pieces/`)).map(({ name }) => name)).toContainEqual(
+    expect((await listBlobs(bed.store, `${CLUSTER}/pieces/`)).map(({ name }) => name)).toContainEqual(
       expect.stringMatching(/floor-0180$/),
     );
     expect(bed.events).toEqual(["started", "finished"]);

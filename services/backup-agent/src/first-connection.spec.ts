@@ -1,7 +1,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { messageOf, VirtualTime } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
-import { firstConnection, type FirstConnectionOptions } from "./first-connection";
+import { waitForBroker, type FirstConnectionOptions } from "./first-connection";
 
 const failure = (message: string, code: string, cause?: Error): Error =>
   Object.assign(new Error(message, { cause }), { code });
@@ -27,7 +27,7 @@ async function courseOf(
     return {} as Transport;
   };
   let result: string | undefined;
-  firstConnection(options, { clock, connect, signal, waiting: (reason) => course.push(reason) }).then(
+  waitForBroker(options, { clock, connect, signal, onWaiting: (reason) => course.push(reason) }).then(
     (transport) => (result = transport === undefined ? "stopped" : "connected"),
     (error: unknown) => (result = `ended: ${messageOf(error)}`),
   );

@@ -12,7 +12,7 @@ export interface FirstConnectionDependencies {
   /** Makes one attempt, with the current credentials. */
   readonly connect: () => Promise<Transport>;
   /** Called whenever the reason for the wait changes. */
-  readonly waiting: (reason: string) => void;
+  readonly onWaiting: (reason: string) => void;
   readonly signal: AbortSignal;
 }
 
@@ -25,9 +25,9 @@ const PAUSE_MS = 1000;
  * @returns `undefined` if `signal` was aborted.
  * @throws The error of `connect`, if waiting can't help or the time is over.
  */
-export async function firstConnection(
+export async function waitForBroker(
   { brokerWaitMs = Infinity, brokerCredentials }: FirstConnectionOptions,
-  { clock, connect, waiting, signal }: FirstConnectionDependencies,
+  { clock, connect, onWaiting: waiting, signal }: FirstConnectionDependencies,
 ): Promise<Transport | undefined> {
   const deadline = clock.now() + brokerWaitMs;
   let lastReason: string | undefined;

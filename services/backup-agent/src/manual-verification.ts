@@ -26,7 +26,7 @@ export async function recordVerification(
   const { statuses } = await source.survey();
   const own = backups.findLast(({ clusterId }) => statuses.some((status) => status.clusterId === clusterId));
   if (own === undefined && backups.length > 0) return;
-  await source.tell({
+  await source.addToTimeline({
     id: `verification/${randomBytes(8).toString("hex")}`,
     time: Date.now(),
     kind: hasPassed ? "backup-verified" : "backup-verification-failed",

@@ -30,7 +30,7 @@ export interface OneBackupOptions {
   readonly target: string;
   readonly kind: BackupKind;
   /** A full backup is made, even if the target has lost the earlier ones. */
-  readonly beginsAnew: boolean;
+  readonly acceptsLoss: boolean;
   readonly key: BackupKey | undefined;
   /** A new target in S3 needs no key. */
   readonly isUnencrypted: boolean;
@@ -40,7 +40,7 @@ export interface OneBackupOptions {
 
 /** Makes one backup without an agent, for `quorate backup now --target`. @throws As {@link BackupRun} does. */
 export async function makeBackup(
-  { cluster, target, kind, beginsAnew, key, isUnencrypted, bytesPerSecondMax }: OneBackupOptions,
+  { cluster, target, kind, acceptsLoss: beginsAnew, key, isUnencrypted, bytesPerSecondMax }: OneBackupOptions,
   dependencies: { readonly transport: Transport; readonly store: BlobStore; readonly logger: Logger },
   signal: AbortSignal,
   progress: (progress: RepositoryProgress) => void,
@@ -75,10 +75,10 @@ export async function makeBackup(
     .catch(async (error: unknown) => {
       // If no member responds, the failure can't be reported to the timeline.
       if (!signal.aborted && !(error instanceof SourceError))
-        await source.tell(events.failed(`the ${kind} backup failed: ${messageOf(error)}`));
+        await source.addToTimeline(events.failedEvent(`the ${kind} backup failed: ${messageOf(error)}`));
       throw error;
     });
   if (outcome.kind === "made")
-    await source.tell(events.made({ ...outcome.manifest, bytes: outcome.manifest.data.bytes }));
+    await source.addToTimeline(events.madeEvent({ ...outcome.manifest, bytes: outcome.manifest.data.bytes }));
   return toBackupNotice(outcome);
 }

@@ -7,7 +7,7 @@ import {
   matching,
   onOrOff,
   PROBE_OPTIONS,
-  processName,
+  processNameOption,
   SERVICE_OPTIONS,
   text,
 } from "@quorate/options";
@@ -35,7 +35,7 @@ export const parseAgentOptions = defineOptions({
   description:
     "Backs up a Quorate cluster on a schedule. If a cluster has several agents, only one makes the backups.",
   options: {
-    name: processName(DEFAULT_AGENT_NAME),
+    name: processNameOption(DEFAULT_AGENT_NAME),
     ...SERVICE_OPTIONS,
     brokerWaitMs: {
       schema: SERVICE_OPTIONS.brokerWaitMs.schema.optional(),

@@ -264,12 +264,12 @@ describe.each(Object.entries(MODES))("a %s agent", (_, mode) => {
 
   it("reports a store that has retried a request for ten seconds", async () => {
     const { bed, agent } = await begun();
-    Object.assign(bed.store, { trouble: "ECONNREFUSED" });
+    Object.assign(bed.store, { retryReason: "ECONNREFUSED" });
     await bed.pass(9 * SECOND);
     expect(agent.targetFault).toBeUndefined();
     await bed.pass(2 * SECOND);
     expect([agent.targetFault, bed.events.at(-1)]).toEqual(["Cannot use memory: ECONNREFUSED", "failed"]);
-    Object.assign(bed.store, { trouble: undefined });
+    Object.assign(bed.store, { retryReason: undefined });
     await bed.pass(SECOND);
     expect(agent.targetFault).toBeUndefined();
   });

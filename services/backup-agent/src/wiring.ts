@@ -12,7 +12,7 @@ import {
   s3FilesFromEnv,
 } from "@quorate/backup";
 import { watchCredentials } from "@quorate/credentials";
-import { brokerCheck, instantCheck, PageServer, pageServerOptions, StopNotice } from "@quorate/http-server";
+import { brokerCheck, synchronousCheck, ProbeServer, probeServerOptions, ShutdownState } from "@quorate/http-server";
 import { parseClusterName } from "@quorate/protocol";
 import { loadEngine } from "@quorate/restore";
 import {
@@ -29,12 +29,12 @@ import { Subjects } from "@quorate/wire";
 import {
   checkEncryption,
   EncryptionNeededError,
-  needsChain,
+  requiresExistingChain,
   type EncryptionChoice,
 } from "./actors/encryption-rule";
 import { BackupAgent } from "./agent";
 import { cronSchedule, NEVER } from "./cron-schedule";
-import { firstConnection } from "./first-connection";
+import { waitForBroker } from "./first-connection";
 import type { AgentProcessOptions } from "./options";
 import { followKeyFile } from "./renewed-key";
 import { systemWallClock } from "./wall-clock";
@@ -49,7 +49,7 @@ const RECONNECT_MS = 1000;
  * @throws {ListenError} An address is in use.
  * @throws {KeyFileError} The key file holds no key.
  * @throws {BlobStoreError} The address of the store is invalid.
- * @throws As {@link firstConnection} does.
+ * @throws As {@link waitForBroker} does.
  */
 export async function startAgent(
   options: AgentProcessOptions,
@@ -82,22 +82,22 @@ async function startForCluster(
 ): Promise<RunningService> {
   const { logger, tracer } = environment;
   await using stack = new AsyncDisposableStack();
-  const stopNotice = new StopNotice();
+  const stopNotice = new ShutdownState();
   const registry = new MetricRegistry();
   const started: { agent?: BackupAgent; transport?: Transport; waitsFor?: string | undefined } = {};
   // The HTTP server starts first, so that probes can tell a starting process from one that hangs.
   stack.use(
-    await PageServer.listen(pageServerOptions(options), {
+    await ProbeServer.listen(probeServerOptions(options), {
       logger,
       registry,
       ready: [
-        instantCheck("start", () => started.waitsFor),
+        synchronousCheck("start", () => started.waitsFor),
         brokerCheck(() => started.transport?.status ?? "disconnected"),
-        instantCheck("backups", () => started.agent?.fault),
-        instantCheck("target", () => started.agent?.targetFault),
+        synchronousCheck("backups", () => started.agent?.fault),
+        synchronousCheck("target", () => started.agent?.targetFault),
         stopNotice.check,
       ],
-      live: [instantCheck("standstill", () => started.agent?.standstill)],
+      live: [synchronousCheck("standstill", () => started.agent?.stallReason)],
     }),
   );
   const { encryptionKeyFile, timeZone } = options;
@@ -124,7 +124,7 @@ async function startForCluster(
     started.waitsFor = `waiting for a broker: ${reason}`;
     logger.warn("waiting for a broker", { reason });
   };
-  const first = await firstConnection(options, { clock: systemClock, connect, waiting: onWaiting, signal });
+  const first = await waitForBroker(options, { clock: systemClock, connect, onWaiting, signal });
   if (first === undefined) return { stop: () => Promise.resolve() };
   started.waitsFor = undefined;
   const transport = stack.use(first);
@@ -187,7 +187,7 @@ async function startForCluster(
   const owned = stack.move();
   return {
     stop: () => {
-      stopNotice.give();
+      stopNotice.beginShutdown();
       return owned.disposeAsync();
     },
   };
@@ -196,7 +196,7 @@ async function startForCluster(
 /** @throws {BlobStoreError | EncryptionNeededError} */
 async function tryTarget(store: DeferredBlobStore, cluster: string, choice: EncryptionChoice): Promise<void> {
   await store.open();
-  if (!needsChain(choice)) return;
+  if (!requiresExistingChain(choice)) return;
   const catalog = new BackupCatalog({
     repository: new BackupRepository({ cluster, key: undefined }, { store }),
   });

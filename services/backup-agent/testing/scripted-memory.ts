@@ -1,14 +1,14 @@
 import {
-  parseMemoryQuery,
-  withStart,
+  parseBackupMemoryQuery,
+  appendStart,
   type KnownTarget,
   type LoggedStart,
-  type MemberMemory,
+  type MemberBackupMemory,
 } from "@quorate/backup";
-import { decodeNodeQuestion, encodeNodeQueryResponse, type NodeStatus } from "@quorate/wire";
+import { decodeNodeQuery, encodeNodeQueryResponse, type NodeStatus } from "@quorate/wire";
 
 /** What a fake member remembers for backups. */
-export class ScriptedMemory implements MemberMemory {
+export class ScriptedMemory implements MemberBackupMemory {
   starts: readonly LoggedStart[] = [];
   targets: readonly KnownTarget[] = [];
   #nonce = 0;
@@ -21,14 +21,14 @@ export class ScriptedMemory implements MemberMemory {
    */
   start(index: number, before = this.starts): void {
     const incarnation = (before.at(-1)?.incarnation ?? 0) + 1;
-    this.starts = withStart(before, { incarnation, nonce: (this.#nonce += 1), index });
+    this.starts = appendStart(before, { incarnation, nonce: (this.#nonce += 1), index });
   }
 
   /** Answers a request on the subject `status`. */
   respond(payload: Uint8Array, status: NodeStatus): Uint8Array {
-    const question = decodeNodeQuestion(Uint8Array.from(payload));
+    const question = decodeNodeQuery(Uint8Array.from(payload));
     if (question.kind !== "backups") return encodeNodeQueryResponse(status, {});
-    const { remember } = parseMemoryQuery(question.query);
+    const { remember } = parseBackupMemoryQuery(question.query);
     if (remember !== undefined)
       this.targets = [remember, ...this.targets.filter(({ agent }) => agent !== remember.agent)];
     return encodeNodeQueryResponse(status, { backups: JSON.stringify(this) });

@@ -2,7 +2,7 @@ import type { Worker } from "node:worker_threads";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { ClientMemory, NO_PRESSURE, type MemoryPressure } from "@quorate/memory";
-import { contained, type Tracer } from "@quorate/telemetry";
+import { guardTelemetry, type Tracer } from "@quorate/telemetry";
 import { newTokenProvider, type TokenProvider, type TokenDependencies } from "@quorate/tokens";
 import type { InstanceState, Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
@@ -13,8 +13,8 @@ import { WitnessApi } from "./api/cluster/witness-api";
 import type { RequestAudit } from "./middleware/audit/request-audit";
 import { AuthView } from "./middleware/auth/auth-view";
 import { guardedMethod } from "./middleware/auth/guards";
-import { Login } from "./middleware/auth/login";
-import { Passwords } from "./middleware/auth/passwords";
+import { Authenticator } from "./middleware/auth/login";
+import { PasswordHasher } from "./middleware/auth/passwords";
 import { HealthService } from "./api/health-api";
 import { ActivityMeter } from "./middleware/metrics/activity-meter";
 import type { LimitListener } from "./middleware/limits/limit-counters";
@@ -24,7 +24,7 @@ import { QuotaView } from "./middleware/limits/quota-view";
 import { RequestRates } from "./middleware/limits/request-rates";
 import { LargeResponseDelivery } from "./api/large-answer-delivery";
 import { ApiCalls } from "./api/api-calls";
-import { Deletions } from "./api/recipes/deletions";
+import { DeletionWatcher } from "./api/recipes/deletions";
 import { RecipeCalls } from "./api/recipes/recipe-calls";
 import { RecipeStore, type RecipeStoreDependencies } from "./api/recipes/recipe-store";
 import type { LeaderContact } from "./routing/leader-contact";
@@ -65,7 +65,7 @@ export interface GatewayOptions extends Omit<GatewayProcessOptions, keyof Routin
   readonly wholeResponseBytes: number;
   readonly watchWindowsBytes?: number | undefined;
   /** The fan-out in the same process, if there is one. */
-  readonly nearFanout?: bigint | undefined;
+  readonly localFanout?: bigint | undefined;
 }
 
 export interface GatewayDependencies {
@@ -97,7 +97,7 @@ export interface GatewayDependencies {
   /** Set if there is an audit log. */
   readonly audit?: RequestAudit | undefined;
   /** Is called with an unexpected exception while a request is read. Default: it is rethrown. See `FirstChecks`. */
-  readonly metBug?: (error: unknown) => void;
+  readonly onBug?: (error: unknown) => void;
 }
 
 /** The limit for concurrent calls of locks and elections, most of which wait for other clients. Further calls fail with "too many requests". */
@@ -106,7 +106,7 @@ const RECIPE_CALLS_MAX = 10_000;
 /** The API and its actors, without servers and process. */
 export class Gateway {
   readonly auth: AuthApi;
-  readonly login: Login;
+  readonly login: Authenticator;
   readonly kv: KvApi;
   readonly lease: LeaseApi;
   readonly keepAliveStreams: KeepAliveStreams;
@@ -137,13 +137,13 @@ export class Gateway {
   readonly streamPacer: StreamPacer;
   readonly clientMemory: ClientMemory;
   readonly responseBudget: ResponseBudget;
-  readonly delivery: LargeResponseDelivery;
+  readonly largeResponses: LargeResponseDelivery;
   readonly entriesMax: number;
-  readonly metBug: (error: unknown) => void;
+  readonly onBug: (error: unknown) => void;
   readonly #routing: Routing;
   readonly #audit: RequestAudit | undefined;
   readonly users: AuthView;
-  readonly #passwords: Passwords;
+  readonly #passwords: PasswordHasher;
   readonly #tokens: TokenProvider;
   #tokenSubscription: Subscription | undefined;
 
@@ -153,7 +153,7 @@ export class Gateway {
     this.#audit = audit;
     this.traces = new RequestTraces(options, tracer);
     this.entriesMax = listEntriesMax(options.maxTxnOps);
-    this.metBug = dependencies.metBug ?? rethrow;
+    this.onBug = dependencies.onBug ?? rethrow;
     const routing = new Routing(options, dependencies);
     this.#routing = routing;
     const { proposer, tracker, directory, queries, linearizable, serializable, long, leaseReader } = routing;
@@ -163,16 +163,16 @@ export class Gateway {
     this.activity = new ActivityMeter(options, clock);
     const { limitReached = () => undefined } = dependencies;
     const history = new HistoryGuard(routing, clock, limitReached);
-    this.delivery = new LargeResponseDelivery(responseBudget, options.wholeResponseBytes);
+    this.largeResponses = new LargeResponseDelivery(responseBudget, options.wholeResponseBytes);
     const calls = new ApiCalls(options, {
       clock,
       tracker,
-      newest: routing.newest,
+      newestSeen: routing.newestSeen,
       tracer,
-      largeResponses: this.delivery,
+      largeResponses: this.largeResponses,
       listener: createCallListener(this.activity, history, () => this.quotaGuard),
     });
-    const { users } = routing;
+    const { authReaders: users } = routing;
     const view = new AuthView(
       requestTimeoutMs,
       clock,
@@ -198,11 +198,11 @@ export class Gateway {
       logger: dependencies.logger,
       cluster: { transport: dependencies.transport, subjects, clock, id: () => view.clusterId },
     }));
-    const passwords = (this.#passwords = new Passwords({
+    const passwords = (this.#passwords = new PasswordHasher({
       startThread: dependencies.startPasswordThread,
       cost: options.bcryptCost,
     }));
-    this.login = new Login(view, tokens, tracker, wallClock);
+    this.login = new Authenticator(view, tokens, tracker, wallClock);
     this.rates = new RequestRates(options, clock, limitReached, {
       quotas: guard.rates,
       activity: this.activity,
@@ -229,7 +229,7 @@ export class Gateway {
       directory,
       tracker,
       clock,
-      routing.newest,
+      routing.newestSeen,
     ));
     const { login } = this;
     this.inspection = new InspectionApi({
@@ -257,7 +257,7 @@ export class Gateway {
       long,
       stepped: routing.stepped,
       lagging: users,
-      offers: routing.offers,
+      jobPolls: routing.jobPolls,
     };
     this.kv = new KvApi(
       { txnOpsMax: options.maxTxnOps },
@@ -294,7 +294,7 @@ export class Gateway {
     const recipes = {
       calls: this.recipeCalls,
       store,
-      deletions: new Deletions(this.watch),
+      deletions: new DeletionWatcher(this.watch),
       cleanUpInBackground: this.recipeCalls.cleanUpInBackground,
     };
     this.lock = new LockApi(recipes);
@@ -341,7 +341,7 @@ export class Gateway {
   }
 
   /** True if this gateway may refuse or delay calls that the gateway of another member would accept. */
-  get needsHelp(): boolean {
+  get shouldOffload(): boolean {
     const { directory, tracker } = this.#routing;
     return (this.#isLimited || tracker.leader === undefined) && directory.all.length > 1;
   }
@@ -415,23 +415,23 @@ function recipeServices(
 function newWatchApi(
   options: GatewayOptions,
   dependencies: GatewayDependencies,
-  { tracker, queries, answerAs: headerMemberId, newest: newestSeen }: Routing,
+  { tracker, queries, answerAs: headerMemberId, newestSeen }: Routing,
   { watchers }: QuotaGuard,
   { refusals }: ActivityMeter,
 ): WatchApi {
-  const quotas: Pick<typeof watchers, "isOn" | "reserve"> = {
-    get isOn() {
-      return watchers.isOn;
+  const quotas: Pick<typeof watchers, "isActive" | "reserve"> = {
+    get isActive() {
+      return watchers.isActive;
     },
     reserve: (user, count, done) =>
       watchers.reserve(user, count, (quota) => {
-        if (quota !== undefined) contained("metrics", () => refusals.add({ code: "quota-exceeded", quota }));
+        if (quota !== undefined) guardTelemetry("metrics", () => refusals.add({ code: "quota-exceeded", quota }));
         done(quota);
       }),
   };
   return new WatchApi(
     // Fragments have the same size as in etcd.
     { ...options, fragmentBytes: options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES },
-    { ...dependencies, transport: dependencies.watchTransport, tracker, queries, answerAs: headerMemberId, newest: newestSeen, quotas },
+    { ...dependencies, transport: dependencies.watchTransport, tracker, queries, answerAs: headerMemberId, newestSeen, quotas },
   );
 }

@@ -6,6 +6,6 @@ import { startGateway } from "./wiring";
 runStateless("quorate-kv-gateway", parseGatewayOptions, (options, environment) => {
   const { homeMember: homeName } = options;
   return serveOneCluster({ homeMember: parseHomeMemberId(homeName), homeName }, environment, (binding) =>
-    startGateway(options, { ...environment, binding, followsHome: homeName !== "" }),
+    startGateway(options, { ...environment, binding, tracksHomeMember: homeName !== "" }),
   );
 });

@@ -11,7 +11,7 @@ import {
   matching,
   oneOf,
   onOrOff,
-  processName,
+  processNameOption,
   SERVICE_OPTIONS,
   text,
   TLS_SETTINGS,
@@ -182,7 +182,7 @@ export const parseGatewayOptions = defineOptions({
   description: "Serves the key-value API of a Quorate cluster over gRPC and HTTP/JSON (as etcd v3) and NATS.",
   version: QUORATE_VERSION,
   options: {
-    name: processName("kv-gateway"),
+    name: processNameOption("kv-gateway"),
     ...SERVICE_OPTIONS,
     ...GATEWAY_SETTINGS,
     autoTlsDirectory: {

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { watchCredentials } from "@quorate/credentials";
-import { ensureFree, instantCheck, StopNotice, type HealthCheck } from "@quorate/http-server";
+import { ensureAddressesFree, synchronousCheck, ShutdownState, type HealthCheck } from "@quorate/http-server";
 import type { GatewaySecurity } from "@quorate/inspection";
 import { pause, seededPrng, systemClock, systemScheduler } from "@quorate/base";
 import type { ClusterIdentity } from "@quorate/lineage";
@@ -16,16 +16,16 @@ import { Subjects } from "@quorate/wire";
 import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import { parseClusterName } from "@quorate/protocol";
 import { GatewayAudit } from "./monitoring/gateway-audit";
-import type { MemberLife } from "./monitoring/health-checks";
-import { parseHomeMemberId, HomeSearch } from "./routing/home-search";
+import type { MemberLiveness } from "./monitoring/health-checks";
+import { parseHomeMemberId, HomeMemberResolver } from "./routing/home-search";
 import { apiMethods } from "./operations/methods";
-import { unquotedText, type FailureListener } from "./call/request-failure";
+import { redactQuoted, type FailureListener } from "./call/request-failure";
 import { Gateway } from "./gateway";
 import { openAddresses, warnOfOpenAddresses } from "./monitoring/open-addresses";
 import { ClientPorts } from "./front/client-port/client-ports";
 import { httpApi } from "./front/http/http-api";
 import { loadThread } from "./threads/load-thread";
-import { bundledPage } from "./front/http/page-code";
+import { bundledWebUi } from "./front/http/page-code";
 import type { CertificateFiles } from "./monitoring/certificates";
 import { type InspectionDependencies, startInspection } from "./monitoring/start-inspection";
 import { QueueGroupClients } from "./monitoring/queue-group-clients";
@@ -49,16 +49,16 @@ export interface GatewayEnvironment extends Pick<InspectionDependencies, "setSta
   /** The binding to one cluster. A gateway that runs as a separate service has it in place of `clusterIdentity`. */
   readonly binding?: ClusterBinding | undefined;
   /** True if the home member runs in another process, where it can be replaced. */
-  readonly followsHome?: boolean;
+  readonly tracksHomeMember?: boolean;
   /** Returns another cluster of the same name that the member in this process has detected. */
   readonly otherCluster?: (() => OtherCluster | undefined) | undefined;
   /** True while the leader is at another site than the member in this process. */
   readonly isLeaderFar?: (() => boolean) | undefined;
   /** Further checks for `/readyz`, of the member that runs in this process. */
   readonly memberChecks?: readonly HealthCheck[];
-  readonly memberLife?: MemberLife;
+  readonly memberLiveness?: MemberLiveness;
   /** The id of the fan-out that runs in this process. */
-  readonly nearFanout?: bigint | undefined;
+  readonly localFanout?: bigint | undefined;
   /** Further addresses on which this process lets clients reach the cluster. */
   readonly otherAddresses?: readonly string[];
   /** The addresses at which applications reach the broker that this process runs. */
@@ -135,7 +135,7 @@ async function startAudited(
 ): Promise<RunningGateway> {
   const { logger, tracer } = environment;
   // An address in use is an error at once, not after the wait for a broker.
-  await ensureFree([
+  await ensureAddressesFree([
     ...options.listenClientUrls,
     ...(options.listenClientHttpUrls ?? []),
     ...(options.listenPageUrls ?? []),
@@ -162,7 +162,7 @@ async function startAudited(
       watchStreamWindowBytes: options.watchStreamWindowBytes ?? budget.watchStreamBytes,
       watchWindowsBytes: options.watchStreamWindowBytes === undefined ? budget.watchWindowsBytes : undefined,
       gateway: randomBytes(8).readBigUInt64BE(),
-      nearFanout: environment.nearFanout,
+      localFanout: environment.localFanout,
       isLeaderFar: environment.isLeaderFar,
       homeMember: parseHomeMemberId(options.homeMember),
     },
@@ -184,7 +184,7 @@ async function startAudited(
       memory: processMemory(),
       clientMemory: processMemory()?.clients,
       audit: audit?.requests,
-      metBug: (error) => logRequestBug(logger, error),
+      onBug: (error) => logRequestBug(logger, error),
     },
   );
   gateway.start();
@@ -240,7 +240,7 @@ interface ServerDependencies extends GatewayEnvironment {
 async function startServers(options: GatewayProcessOptions, dependencies: ServerDependencies): Promise<RunningGateway> {
   const { gateway, transport, watchTransport, subjects, logger, audit } = dependencies;
   const failed = failureLog(logger);
-  const stopNotice = new StopNotice();
+  const stopNotice = new ShutdownState();
   const registry = new MetricRegistry();
   const meters = new CallMeters({ registry, clock: systemClock });
   const limitReached = dependencies.limits.reached;
@@ -250,18 +250,18 @@ async function startServers(options: GatewayProcessOptions, dependencies: Server
   if (memoryGovernor !== undefined) memoryGovernor.limitReached = limitReached;
   const memory = memoryGovernor ?? NO_PRESSURE;
   const partialRequests = incompleteRequests();
-  partialRequests.allow(options.maxRequestBytes);
+  partialRequests.ensureCapacityFor(options.maxRequestBytes);
   const slowReaders = new SlowReaders({
     memory,
-    largeResponses: gateway.delivery,
+    largeResponses: gateway.largeResponses,
     clock: systemClock,
     limitReached,
   });
-  if (memoryGovernor !== undefined) memoryGovernor.becameShort = () => slowReaders.hurry();
+  if (memoryGovernor !== undefined) memoryGovernor.onPressure = () => slowReaders.checkNow();
   const methods = apiMethods(gateway, gateway.login, meters, audit?.requests);
   const messageBytesMax = options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
   using startupStack = new DisposableStack();
-  if (dependencies.followsHome === true) startupStack.use(new HomeSearch(options, gateway, systemClock, logger));
+  if (dependencies.tracksHomeMember === true) startupStack.use(new HomeMemberResolver(options, gateway, systemClock, logger));
   const queueGroupClients = new QueueGroupClients(systemClock);
   const { namedMetrics } = startupStack.use(
     await startInspection(options, { ...dependencies, registry, queueGroupClients }),
@@ -277,9 +277,9 @@ async function startServers(options: GatewayProcessOptions, dependencies: Server
       failed,
       methods,
       stopNotice,
-      clusterCheck: instantCheck("one_cluster", () => otherClusterFault(dependencies)),
+      clusterCheck: synchronousCheck("one_cluster", () => otherClusterFault(dependencies)),
       watchCheck: { name: "watch", run: (done) => gateway.watch.probe.check(done) },
-      incomplete: partialRequests,
+      incompleteRequests: partialRequests,
       largeRequests: new LargeRequests(LARGE_JSON_BYTES_MAX, systemClock, memory),
     },
   );
@@ -287,15 +287,15 @@ async function startServers(options: GatewayProcessOptions, dependencies: Server
     { ...options, messageBytesMax, maxConnections: options.maxConnections ?? budget.connections },
     {
       api,
-      page: options.page === "on" && servesJson ? () => bundledPage() : undefined,
+      loadWebUi: options.page === "on" && servesJson ? () => bundledWebUi() : undefined,
       methods,
       clock: systemClock,
       meters,
       failed,
       logger,
       limitReached,
-      metBug: gateway.metBug,
-      incomplete: partialRequests,
+      onBug: gateway.onBug,
+      incompleteRequests: partialRequests,
       slowReaders,
       largeRequests: largeRequestBytes === undefined ? undefined : new LargeRequests(largeRequestBytes, systemClock, memory),
     },
@@ -303,7 +303,7 @@ async function startServers(options: GatewayProcessOptions, dependencies: Server
   const addresses = [
     ...ports.urls.client,
     ...ports.urls.http,
-    ...ports.urls.page,
+    ...ports.urls.webUi,
     ...(dependencies.otherAddresses ?? []),
   ];
   warnOfOpenAddresses(openAddresses(addresses, options), { users: gateway.users, logger });
@@ -318,11 +318,11 @@ async function startServers(options: GatewayProcessOptions, dependencies: Server
     })),
     failed,
     {
-      takesOwnClients: () => !gateway.needsHelp,
+      takesOwnClients: () => !gateway.shouldOffload,
       takesOwnReads: () => !gateway.knowsLeader,
       state: () => gateway.state(),
       epoch: () => gateway.proposer.epoch,
-      sawRequestOfGroup: queueGroupClients.saw,
+      sawRequestOfGroup: queueGroupClients.recordRequest,
     },
   );
   await natsApi.start().catch(async (error: unknown) => {
@@ -347,7 +347,7 @@ async function startServers(options: GatewayProcessOptions, dependencies: Server
   const background = startupStack.move();
   const metricExport = exportMetrics(api.metrics);
   const stop = async (): Promise<void> => {
-    stopNotice.give();
+    stopNotice.beginShutdown();
     gateway.health.stop();
     await pause(options.shutdownDelayMs);
     await metricExport[Symbol.asyncDispose]();
@@ -396,11 +396,11 @@ function failureLog(logger: Logger): FailureListener {
       logger.warn("outcome of a request is unknown", {
         method,
         code,
-        text: unquotedText(message),
+        text: redactQuoted(message),
         traceparent,
       });
     else if (logger.isEnabled("debug"))
-      logger.debug("request failed", { method, code, text: unquotedText(message), traceparent });
+      logger.debug("request failed", { method, code, text: redactQuoted(message), traceparent });
   };
 }
 

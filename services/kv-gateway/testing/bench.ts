@@ -18,10 +18,10 @@ import { TimeoutCause } from "../src/routing/timeout-cause";
 import { ScriptedNode } from "./scripted-node";
 
 /** The outcome of a call, short enough to compare in a spec. */
-export type Seen = { readonly ok: Uint8Array } | { readonly code: string; readonly unknown: boolean };
+export type CallResult = { readonly ok: Uint8Array } | { readonly code: string; readonly unknown: boolean };
 
 /** The actors of one gateway in virtual time, with scripted nodes on a network in memory. */
-export class Bench {
+export class RoutingHarness {
   readonly time = new VirtualTime();
   readonly network = new MemoryNetwork({}, { clock: this.time, scheduler: this.time, prng: seededPrng(7) });
   readonly subjects = new Subjects(parseClusterName("c1"));
@@ -56,19 +56,19 @@ export class Bench {
     key: string,
     timeoutMs = 7000,
     value = utf8("v"),
-  ): { readonly call: WriteCall; seen: Seen | undefined } {
+  ): { readonly call: WriteCall; seen: CallResult | undefined } {
     const bytes = etcdserverpb.PutRequest.encode({ key: utf8(key), value }).finish();
     return this.#call("put", bytes, timeoutMs);
   }
 
   /** A put that has come over the connection with this address. */
-  putFrom(address: string, key: string, value: string): ReturnType<Bench["put"]> {
+  putFrom(address: string, key: string, value: string): ReturnType<RoutingHarness["put"]> {
     const put = this.put(key, undefined, utf8(value));
     Object.assign(put.call, { address, key: utf8(key), request: { key: utf8(key), rangeEnd: undefined } });
     return put;
   }
 
-  range(key: string, timeoutMs = 7000): { readonly call: ReadCall; seen: Seen | undefined } {
+  range(key: string, timeoutMs = 7000): { readonly call: ReadCall; seen: CallResult | undefined } {
     return this.#call("range", etcdserverpb.RangeRequest.encode({ key: utf8(key) }).finish(), timeoutMs);
   }
 
@@ -76,9 +76,9 @@ export class Bench {
     kind: K,
     bytes: Uint8Array,
     timeoutMs: number,
-  ): { readonly call: RoutedCall<K>; seen: Seen | undefined } {
+  ): { readonly call: RoutedCall<K>; seen: CallResult | undefined } {
     const startedAt = this.time.now();
-    const result: { call: RoutedCall<K>; seen: Seen | undefined } = {
+    const result: { call: RoutedCall<K>; seen: CallResult | undefined } = {
       seen: undefined,
       call: new RoutedCall({
         kind,
@@ -96,7 +96,7 @@ export function memberId(id: number): MemberId {
   return BigInt(id) as MemberId;
 }
 
-function toCallResult(outcome: CallOutcome): Seen {
+function toCallResult(outcome: CallOutcome): CallResult {
   // The bytes are valid only during the callback.
   if (outcome.kind === "ok") return { ok: new Uint8Array(outcome.bytes) };
   return { code: outcome.failure.code, unknown: outcome.failure.unknownOutcome };

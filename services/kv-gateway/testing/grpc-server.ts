@@ -1,12 +1,12 @@
 import { systemClock } from "@quorate/base";
 import { MetricRegistry } from "@quorate/telemetry";
 import type { ApiMethods } from "../src/operations/methods";
-import { GrpcServer, type GrpcServerOptions, type OtherRequest } from "../src/front/grpc/server";
+import { GrpcServer, type GrpcServerOptions, type NonGrpcHandler } from "../src/front/grpc/server";
 import type { FailureListener } from "../src/call/request-failure";
 import { CallMeters } from "../src/middleware/metrics/call-meters";
 
 /** Responds to a request that isn't a gRPC call with an HTTP status. */
-export const refuseRequest: OtherRequest = (stream, headers) => {
+export const refuseRequest: NonGrpcHandler = (stream, headers) => {
   stream.respond({ ":status": headers[":method"] === "POST" ? 415 : 405 }, { endStream: true });
   stream.resume();
 };
@@ -20,6 +20,6 @@ export function grpcServer(
   const meters = new CallMeters({ registry: new MetricRegistry(), clock: systemClock });
   return new GrpcServer(
     { messageBytesMax: 2 * 1024 * 1024, ...options },
-    { methods, clock: systemClock, meters, failed, others: refuseRequest },
+    { methods, clock: systemClock, meters, failed, nonGrpcHandler: refuseRequest },
   );
 }

@@ -21,7 +21,7 @@ export interface TestCall<Response> extends Abandonable {
 }
 
 /** A gateway in virtual time with a store and a fan-out, for specs of locks and elections. */
-export class RecipeBench {
+export class RecipeHarness {
   readonly time = new VirtualTime();
   readonly parts: TestGateway;
   readonly store: SharedStore;
@@ -42,7 +42,7 @@ export class RecipeBench {
   }
 
   /** Lets time pass, and runs promises meanwhile. */
-  async pass(ms = 30): Promise<void> {
+  async advance(ms = 30): Promise<void> {
     for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 1) {
       for (let turn = 0; turn < 10; turn += 1) await Promise.resolve();
       this.time.advance(1);
@@ -69,7 +69,7 @@ export class RecipeBench {
    * @throws {Error} There is none within 30 ms.
    */
   async awaitResponse<Response>(testCall: TestCall<Response>): Promise<Response> {
-    await this.pass();
+    await this.advance();
     if (testCall.response === undefined) throw new Error(`no answer: ${testCall.failure ?? "it waits"}`);
     return testCall.response;
   }

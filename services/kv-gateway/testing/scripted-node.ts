@@ -29,7 +29,7 @@ import {
 } from "@quorate/wire";
 import type { MemberId, Term } from "../src/routing/leader-view";
 
-export interface SeenProposal {
+export interface RecordedProposal {
   readonly expectedTerm: number;
   readonly sequence: number;
   readonly gateway: bigint;
@@ -39,7 +39,7 @@ export interface SeenProposal {
   readonly traceparent: string | undefined;
 }
 
-export interface SeenRead {
+export interface RecordedRead {
   readonly serializable: boolean;
   readonly reads: readonly RawRead[];
   readonly length?: "long" | "steps" | undefined;
@@ -51,10 +51,10 @@ export interface RecordedLeaseRequest {
 }
 
 /** Returns the node's response to a request; `undefined`: it does not answer. */
-export type ProposalScript = (proposal: SeenProposal) => NodeResponse | undefined;
+export type ProposalScript = (proposal: RecordedProposal) => NodeResponse | undefined;
 export type MembershipScript = (request: MembershipChangeRequest) => NodeResponse | undefined;
 export type LeaseScript = (request: RecordedLeaseRequest) => NodeResponse | undefined;
-export type ReadScript = (read: SeenRead) => NodeResponse | undefined;
+export type ReadScript = (read: RecordedRead) => NodeResponse | undefined;
 export type MaintenanceScript = (request: MaintenanceRequest) => NodeResponse | undefined;
 
 export interface ScriptedNodeOptions {
@@ -67,8 +67,8 @@ const NO_USERS = quorate.internal.v1.AuthState.encode({ header: {}, state: encod
 
 /** A raft-node for specs of gateways. It responds on a node's subjects as its scripts say, and records the requests. */
 export class ScriptedNode {
-  readonly proposals: SeenProposal[] = [];
-  readonly reads: SeenRead[] = [];
+  readonly proposals: RecordedProposal[] = [];
+  readonly reads: RecordedRead[] = [];
   readonly leaseRequests: RecordedLeaseRequest[] = [];
   readonly maintenanceRequests: MaintenanceRequest[] = [];
   readonly membershipRequests: MembershipChangeRequest[] = [];
@@ -94,7 +94,7 @@ export class ScriptedNode {
   readonly backlogs: (string | undefined)[] = [];
   proposalHeaders: Headers | undefined;
   /** False: requests for the status get no response. */
-  tellsStatus = true;
+  respondsToStatus = true;
   /** The active alarms in its status. */
   alarms: NodeStatus["alarms"] = [];
   unsafeOptions: readonly string[] = [];
@@ -153,7 +153,7 @@ export class ScriptedNode {
       respond(reply, scripted && encodeNodeResponse(scripted));
     });
     transport.subscribe(subjects.node(member, "status"), ({ reply }) => {
-      if (this.tellsStatus) respond(reply, encodeNodeQueryResponse(this.status(), { metrics: this.metrics }));
+      if (this.respondsToStatus) respond(reply, encodeNodeQueryResponse(this.status(), { metrics: this.metrics }));
     });
   }
 

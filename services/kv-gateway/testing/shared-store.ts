@@ -52,7 +52,7 @@ export class SharedStore {
     this.#isDeliveryPaused = true;
   }
 
-  release(): void {
+  resumeDeliveries(): void {
     this.#isDeliveryPaused = false;
     this.fanout?.flush();
   }

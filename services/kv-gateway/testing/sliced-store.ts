@@ -2,10 +2,10 @@ import { decodeUtf8, utf8 } from "@quorate/base";
 import type { KeyValue, LeaseId, Revision } from "@quorate/mvcc";
 import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
 import { ResponseEncoder, type NodeResponse, type Result } from "@quorate/wire";
-import type { SeenRead } from "./scripted-node";
+import type { RecordedRead } from "./scripted-node";
 
 /** The store's revision at the first request. */
-export const CURRENT = 500;
+export const CURRENT_REVISION = 500;
 const encoder = new ResponseEncoder({ clusterId: 0xc1n, memberId: 1n });
 
 /**
@@ -20,12 +20,12 @@ export class SlicedStore {
     private readonly keysAtOnce: number,
   ) {}
 
-  readonly read = ({ reads, serializable }: SeenRead): NodeResponse => ({
+  readonly read = ({ reads, serializable }: RecordedRead): NodeResponse => ({
     kind: "results",
     results: reads.map((read) => this.#resultOf(read, serializable)),
   });
 
-  #resultOf({ kind, bytes }: SeenRead["reads"][number], serializable: boolean): Result {
+  #resultOf({ kind, bytes }: RecordedRead["reads"][number], serializable: boolean): Result {
     const request = etcdserverpb.RangeRequest.decode(bytes);
     const limit = saturatingNumber(request.limit);
     const revision = saturatingNumber(request.revision);
@@ -38,7 +38,7 @@ export class SlicedStore {
     const scanned = remaining.slice(0, this.keysAtOnce);
     const returned = request.countOnly ? [] : scanned.slice(0, limit > 0 ? limit : undefined);
     const response = {
-      revision: (revision > 0 ? CURRENT + 9 : CURRENT) as Revision,
+      revision: (revision > 0 ? CURRENT_REVISION + 9 : CURRENT_REVISION) as Revision,
       kvs: returned.map(keyValue),
       more: !request.countOnly && returned.length < scanned.length,
       count: scanned.length,

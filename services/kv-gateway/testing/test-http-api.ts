@@ -1,5 +1,5 @@
 import { systemClock, systemScheduler } from "@quorate/base";
-import { StopNotice } from "@quorate/http-server";
+import { ShutdownState } from "@quorate/http-server";
 import { IncompleteRequests, type LargeRequests } from "@quorate/memory";
 import { MetricRegistry } from "@quorate/telemetry";
 import { testMethods } from "./test-methods";
@@ -37,7 +37,7 @@ export class TestHttpApi implements AsyncDisposable {
   readonly failures: string[] = [];
   /** The limits that clients have reached. */
   readonly limitsReached: string[] = [];
-  readonly stopNotice = new StopNotice();
+  readonly stopNotice = new ShutdownState();
   readonly #http: HttpApi;
   readonly #server: ClientPortServer;
   readonly #connections: RawConnection[] = [];
@@ -73,14 +73,14 @@ export class TestHttpApi implements AsyncDisposable {
         methods,
         transport: this.parts.transport,
         stopNotice: this.stopNotice,
-        incomplete,
+        incompleteRequests: incomplete,
         ...(largeRequests && { largeRequests }),
         memberChecks: [{ name: "caught_up", run: (done) => done(this.memberFault) }],
       },
     );
     this.#server = new ClientPortServer(
       { messageBytesMax: BYTES_MAX / 2, headersMs },
-      { methods, clock: systemClock, meters, failed, limitReached, incomplete, http: this.#http.everything },
+      { methods, clock: systemClock, meters, failed, limitReached, incompleteRequests: incomplete, http: this.#http.fullHandler },
     );
   }
 

@@ -1,12 +1,12 @@
 import { systemClock } from "@quorate/base";
 import { MetricRegistry } from "@quorate/telemetry";
 import type { Gateway } from "../src/gateway";
-import type { Login } from "../src/middleware/auth/login";
+import type { Authenticator } from "../src/middleware/auth/login";
 import { CallMeters } from "../src/middleware/metrics/call-meters";
 import { apiMethods, type ApiMethods } from "../src/operations/methods";
 
 /** Lets every caller through without reading the users, for specs that are not about authentication. */
-export const NO_LOGIN = { isNeeded: () => false, watchable: () => undefined } as unknown as Login;
+export const NO_LOGIN = { isNeeded: () => false, watchableRanges: () => undefined } as unknown as Authenticator;
 
 /** Returns the methods of a gateway, with meters that nobody reads. */
 export function testMethods(gateway: Gateway, login = NO_LOGIN): ApiMethods {

@@ -1,7 +1,7 @@
 import {
   ClientPort,
   type ClientPortOptions,
-  type ConnectionTaker,
+  type SocketHandler,
   type ProtocolServers,
 } from "../src/front/client-port/client-port";
 
@@ -10,7 +10,7 @@ export function testPort(
   servers: Partial<ProtocolServers>,
   options: Partial<ClientPortOptions> = {},
 ): Promise<ClientPort> {
-  const refuse: ConnectionTaker = (socket) => void socket.destroy();
+  const refuse: SocketHandler = (socket) => void socket.destroy();
   return ClientPort.listen(
     { url: "http://127.0.0.1:0", ...options },
     { http1: refuse, http2: refuse, ...servers },

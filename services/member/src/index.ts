@@ -22,12 +22,12 @@ export {
   applyRestoreIntent,
   readRestoreIntent,
   removeRestoreIntent,
-  stage,
-  stageFrom,
+  stageRecovery,
+  stageRecoveryFrom,
   writeRestoreIntent,
   type RestoreRecoveryIntent,
 } from "./recovery/recovery-order";
 export { decodeRetiredCopy, RETIRED_COPY } from "./recovery/retired-copy";
-export { isSeenRestore } from "./takeover/seen-restore";
+export { hasRestoreMarker } from "./takeover/seen-restore";
 export { KEEP_REVISIONS_FILE } from "./takeover/restored-folder";
 export { isEtcdFencedOff } from "./folder/etcd-fence";

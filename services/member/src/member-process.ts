@@ -1,8 +1,8 @@
-import { asError, promptScheduler, systemClock } from "@quorate/base";
-import { instantCheck } from "@quorate/http-server";
+import { asError, nextTickScheduler, systemClock } from "@quorate/base";
+import { synchronousCheck } from "@quorate/http-server";
 import { startGateway } from "@quorate/kv-gateway";
 import type { Identity, Run } from "@quorate/lifecycle";
-import { explained } from "@quorate/options";
+import { explainError } from "@quorate/options";
 import type { MemberId } from "@quorate/raft";
 import { NodeProcess, type StoppableService, type RunningNode } from "@quorate/raft-node";
 import { instanceId, startTracing, type Logger, type Tracer } from "@quorate/telemetry";
@@ -12,9 +12,9 @@ import { startFanout } from "@quorate/watch-fanout";
 import { respondingMember, isWatchStream } from "@quorate/wire";
 import { createMemberDirectLink } from "@quorate/service";
 import { peerUrlsWithoutCertificates, peerWeaknesses } from "@quorate/broker";
-import { givenDirectory, writeMember } from "@quorate/member-folder";
-import { sendClientsAwayWithoutQuorum } from "./broker/quorum-loss";
-import { PeerKeeper } from "./broker/peer-keeper";
+import { configuredDataDir, writeMember } from "@quorate/member-folder";
+import { redirectClientsOnQuorumLoss } from "./broker/quorum-loss";
+import { PeerTracker } from "./broker/peer-keeper";
 import { Redialler } from "./broker/redialler";
 import {
   directHosts,
@@ -26,7 +26,7 @@ import { fenceOffEtcd } from "./folder/etcd-fence";
 import { MemberHost, type MemberHostDependencies } from "./lifecycle/member-host";
 import type { MemberOptions } from "./options/member-options";
 import { applicationUrls, natsWeaknesses } from "./options/nats-access";
-import type { ServiceNotices } from "./status/service-notices";
+import type { ServiceManagerNotifier } from "./status/service-notices";
 import { markRestore } from "./takeover/seen-restore";
 import { markStaleDatabase } from "./takeover/stale-database";
 import { publishedCheck, voteCheck } from "./status/ready-checks";
@@ -39,7 +39,7 @@ interface SharedDependencies {
 }
 
 export interface MemberProcessDependencies extends Pick<MemberHostDependencies, "logger" | "parse"> {
-  readonly notices: ServiceNotices;
+  readonly notices: ServiceManagerNotifier;
 }
 
 /** Runs one member of a cluster in this process: raft-node, watch-fanout and gateway, and usually a broker as its child. */
@@ -59,7 +59,7 @@ export class MemberProcess {
 
   /** The current options. The host replaces them during the start, because some depend on the data directory. */
   private get options(): MemberOptions {
-    return this.#host.given;
+    return this.#host.memberOptions;
   }
 
   get #settings(): MemberSettings {
@@ -79,12 +79,12 @@ export class MemberProcess {
 
   /** Keeps etcd from using the data directory, and marks etcd's files. Runs before the member accepts writes. A failure is only logged, so that a member can start on a full disk. */
   #guardAgainstEtcd(): void {
-    const directory = givenDirectory(this.options);
+    const directory = configuredDataDir(this.options);
     const attempt = (what: string, work: () => void): void => {
       try {
         work();
       } catch (error) {
-        this.#logger.warn(`cannot ${what}. The next start tries again`, { error: explained(asError(error)) });
+        this.#logger.warn(`cannot ${what}. The next start tries again`, { error: explainError(asError(error)) });
       }
     };
     attempt("keep etcd from starting in the data directory", () => fenceOffEtcd(directory));
@@ -102,7 +102,7 @@ export class MemberProcess {
     // The responses of this process's fan-out stay in the process. Its watch events must stay too, or the responses would overtake them.
     const isOwn = (subject: string): boolean => respondingMember(subject) === memberId || isWatchStream(subject);
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.
-    const exchange = new ProcessExchange({ isOwn }, { scheduler: promptScheduler });
+    const exchange = new ProcessExchange({ isOwn }, { scheduler: nextTickScheduler });
     const direct = createMemberDirectLink(this.options.directConnections, directHosts(this.options), { logger });
     this.#direct = direct;
     const directLink = combineDirectLinks(exchange, direct);
@@ -111,10 +111,10 @@ export class MemberProcess {
       logger,
       tracing,
       directLink,
-      decided: { host, run },
+      lifecycleResult: { host, run },
       quarantined: host.quarantinedDirectories,
-      above: (node) => this.#startClientServices(run, node, { tracer: tracing.tracer, directLink, failed }),
-      ...(host.broker !== undefined && { below: host.broker }),
+      startDependents: (node) => this.#startClientServices(run, node, { tracer: tracing.tracer, directLink, failed }),
+      ...(host.broker !== undefined && { broker: host.broker }),
     });
     return member;
   }
@@ -131,10 +131,10 @@ export class MemberProcess {
     const running = { ...identity, hasRun: true };
     const { peerUrls } = this.#host.flags();
     stack.use(
-      new PeerKeeper(running, {
+      new PeerTracker(running, {
         peerUrls,
         members: () => node.status().members,
-        connect: (urls) => this.#host.call(node.mayBeClone() ? [] : urls),
+        connect: (urls) => this.#host.connectToPeers(node.mayBeClone() ? [] : urls),
         setAlone: (isAlone) => this.#host.broker?.setAlone(isAlone),
         store,
         clock: systemClock,
@@ -144,7 +144,7 @@ export class MemberProcess {
     stack.use(
       new Redialler({
         members: () => node.status().members,
-        unreached: () => node.unreached(),
+        unreached: () => node.unreachableIds(),
         probe: (member, settled) => node.probe(member, settled),
         redial: (urls) => this.#host.broker?.redial(urls),
         clock: systemClock,
@@ -158,12 +158,12 @@ export class MemberProcess {
         clock: systemClock,
         logger: this.#logger,
       };
-      stack.use(sendClientsAwayWithoutQuorum(this.options.electionTimeout, dependencies));
+      stack.use(redirectClientsOnQuorumLoss(this.options.electionTimeout, dependencies));
     }
     const fanoutOptions = fanoutOptionsOf(this.options, this.#settings);
     const fanout = await startFanout(fanoutOptions, {
       logger: this.#logger.child({ service: "watch-fanout" }),
-      nearMember: () => (node.isLeaderFar() ? (memberId as MemberId) : undefined),
+      preferredLocalMember: () => (node.isLeaderAtOtherSite() ? (memberId as MemberId) : undefined),
       home: { id: memberId as MemberId, keepHistoryFrom: (revision) => node.keepHistoryFrom(revision) },
       ...shared,
       clusterIdentity,
@@ -179,8 +179,8 @@ export class MemberProcess {
       clusterIdentity,
       otherCluster: () => node.otherCluster(),
       setStatusReportSource: (make) => node.setReportProvider(make),
-      nearFanout: fanout.source,
-      isLeaderFar: () => node.isLeaderFar(),
+      localFanout: fanout.source,
+      isLeaderFar: () => node.isLeaderAtOtherSite(),
       otherAddresses: natsUrl === undefined && natsAdmits === "anybody" ? applicationUrls(this.options) : [],
       ownBrokerUrls: natsUrl === undefined ? applicationUrls(this.options) : undefined,
       otherCertificates: {
@@ -195,9 +195,9 @@ export class MemberProcess {
       weaknesses:
         natsUrl === undefined ? [...natsWeaknesses(this.options), ...peerWeaknesses(this.options)] : [],
       memberChecks: [...node.readiness.member, voteCheck(() => node.status()), node.diskCheck],
-      memberLife: {
-        checks: [node.threadCheck, instantCheck("own_broker", () => this.#host.broker?.fault)],
-        canRead: [...node.readiness.member, instantCheck("idle", () => (node.isBusy() ? "busy" : undefined))],
+      memberLiveness: {
+        checks: [node.threadCheck, synchronousCheck("own_broker", () => this.#host.broker?.fault)],
+        readPreconditions: [...node.readiness.member, synchronousCheck("idle", () => (node.isBusy() ? "busy" : undefined))],
       },
     });
     stack.defer(() => gateway.stop());

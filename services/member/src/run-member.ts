@@ -1,12 +1,12 @@
 import { asError } from "@quorate/base";
-import { keepMemoryLimit } from "@quorate/memory";
-import { explained, toLoggerOptions, parseOptionsOrExit, type Environment } from "@quorate/options";
+import { enforceMemoryLimit } from "@quorate/memory";
+import { explainError, toLoggerOptions, parseOptionsOrExit, type Environment } from "@quorate/options";
 import { onUnexpectedError } from "@quorate/service";
 import { loadEngine, startExitCode } from "@quorate/raft-node";
 import { startLog, type Logger } from "@quorate/telemetry";
 import { parseMemberOptions, type ParsedMemberOptions } from "./options/member-options";
 import { MemberProcess } from "./member-process";
-import { ServiceNotices } from "./status/service-notices";
+import { ServiceManagerNotifier } from "./status/service-notices";
 
 /** Runs this process as a member. The process ends with the member. */
 export async function runMember(argv: readonly string[], env: Environment): Promise<void> {
@@ -14,7 +14,7 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   const parsed = parse();
   const { logFormat = parsed.options.logger === "zap" ? "json" : undefined } = parsed.options;
   const logger = startLog(toLoggerOptions("quorate", { ...parsed.options, logFormat }), parsed.options.dataDir);
-  keepMemoryLimit(parsed.options.memoryLimit, logger);
+  enforceMemoryLimit(parsed.options.memoryLimit, logger);
   try {
     loadEngine(); // now, because it may have to be compiled, and a signal handler would have to wait for that
   } catch (error) {
@@ -26,7 +26,7 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   const refuse = (error: unknown): never => refuseStart(error, logger);
   const unwatch = onUnexpectedError(refuse);
   try {
-    const notices = await ServiceNotices.take(process.env, { logger });
+    const notices = await ServiceManagerNotifier.fromEnvironment(process.env, { logger });
     const node = await new MemberProcess(parsed.options, { logger, notices, parse }).start();
     // The node handles signals and errors from now on.
     process.off("SIGTERM", stopEarly).off("SIGINT", stopEarly);
@@ -39,7 +39,7 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
 
 function refuseStart(reason: unknown, logger: Logger): never {
   const error = asError(reason);
-  logger.error(`cannot start: ${explained(error)}`, { code: (error as { code?: string }).code });
+  logger.error(`cannot start: ${explainError(error)}`, { code: (error as { code?: string }).code });
   process.exit(startExitCode(error));
 }
 

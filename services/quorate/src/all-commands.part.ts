@@ -14,8 +14,8 @@ export function runCommandLine(): void {
 export function runEtcdTool(name: EtcdTool): void {
   const program = toolProgram(name, process.argv.slice(2));
   runProgram(() => program, {
-    arrange: (args) => normalizeToolArgs(args, program),
+    normalizeArgs: (args) => normalizeToolArgs(args, program),
     exitCodeAfter: toolExitCode,
-    namesStatus: false,
+    printsStatusCode: false,
   });
 }

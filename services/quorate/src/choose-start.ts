@@ -1,4 +1,4 @@
-import { toQuorateArgs, type CalledName, type EtcdTool } from "./called-name";
+import { toQuorateArgs, type InvokedName, type EtcdTool } from "./called-name";
 import { normalizeEtcdctlArgs } from "./endpoints/etcdctl-words";
 import { SERVICES, type Service } from "./run-service";
 
@@ -11,7 +11,7 @@ export const ETCDCTL_COMMANDS = [
 export type EtcdctlCommand = (typeof ETCDCTL_COMMANDS)[number];
 
 /** Which part of the program a command line needs. `any` can run every command, but loads the most code. */
-export type Start =
+export type StartMode =
   | { readonly kind: "member"; readonly flags: readonly string[] }
   | { readonly kind: "service"; readonly service: Service; readonly flags: readonly string[] }
   | { readonly kind: "etcd-tool"; readonly name: EtcdTool }
@@ -27,7 +27,7 @@ const ETCDCTL_PART_COMMANDS = [
 const NEEDS_PARSER = /^(?:-h|--help|--version|--)$|\ufffd/;
 
 /** Decides from the command line which part of the program to load. */
-export function chooseStart(argv: readonly string[], invokedAs: CalledName = "quorate"): Start {
+export function chooseStart(argv: readonly string[], invokedAs: InvokedName = "quorate"): StartMode {
   if (invokedAs === "etcdctl" || invokedAs === "etcdutl") return { kind: "etcd-tool", name: invokedAs };
   if (invokedAs === "etcd" && argv.some((arg) => /^--?version(?:=true)?$/.test(arg)))
     return { kind: "etcd-version" };

@@ -1,6 +1,6 @@
 import { enableCompileCache } from "node:module";
 import { join } from "node:path";
-import { calledName, nameProcess } from "./called-name";
+import { invokedName, nameProcess } from "./called-name";
 import { chooseStart } from "./choose-start";
 import { runService } from "./run-service";
 import { limitYoungGeneration } from "./young-generation";
@@ -9,11 +9,11 @@ import { limitYoungGeneration } from "./young-generation";
 
 async function main(): Promise<void> {
   nameProcess();
-  const start = chooseStart(process.argv.slice(2), calledName());
+  const start = chooseStart(process.argv.slice(2), invokedName());
   if (start.kind === "service") return runService(start.service, start.flags);
   if (start.kind === "member") {
     // Audit tools look for a command line that begins with etcd.
-    limitYoungGeneration(calledName() === "etcd" ? "etcd" : process.argv0);
+    limitYoungGeneration(invokedName() === "etcd" ? "etcd" : process.argv0);
     return (await import("./member.part.js")).startMember(start.flags);
   }
   cacheCompiledCode();

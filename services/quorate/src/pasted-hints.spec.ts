@@ -18,7 +18,7 @@ describe("a command in a hint keeps the user's values when it is pasted", () => 
       clusterId: 1n,
       members,
       memberDirectories: [{ memberId: 1n, directory: "" }],
-      next: "",
+      startCommand: "",
     };
     const initialCluster = "m1=http://[::1]:2380,m 2=http://m2:2380";
     const steps = nextSteps({ layout: "member", initialCluster }, layout, undefined);

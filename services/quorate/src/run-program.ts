@@ -1,13 +1,13 @@
 import { printable, asError, isDiskFull } from "@quorate/base";
 import { QuorateError, ClaimLostError } from "@quorate/client";
 import type { Command } from "commander";
-import { calledName, nameProcess, toQuorateArgs } from "./called-name";
+import { invokedName, nameProcess, toQuorateArgs } from "./called-name";
 import { CommandError, RelayedError } from "./terminal/command-error";
 import { normalizeEtcdctlArgs } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./connection/cluster-address";
-import { adviceOn, needsLook } from "./connection/error-advice";
+import { adviceOn, needsDiagnosis } from "./connection/error-advice";
 import { diagnoseTimeout } from "./connection/no-answer";
-import { explained, systemReason } from "@quorate/options";
+import { explainError, describeFileError } from "@quorate/options";
 import { QUORATE_BUILD } from "@quorate/telemetry";
 import { signalExitCode } from "./terminal/interruption";
 import { originalArgs } from "./terminal/word-bytes";
@@ -21,18 +21,18 @@ type ProgramMaker = () => Command;
 /** How the program behaves under the name by which it was called. */
 interface Conventions {
   /** Rearranges the arguments into the order that the commands need. */
-  readonly arrange: (args: readonly string[]) => readonly string[];
+  readonly normalizeArgs: (args: readonly string[]) => readonly string[];
   readonly exitCodeAfter: (error: Error, command: Command | undefined) => number;
   /** Whether the message for a cluster error begins with its gRPC status, such as NOT_FOUND. */
-  readonly namesStatus: boolean;
+  readonly printsStatusCode: boolean;
   /** What the command `version` prints. Default: the same as `--version`. */
   readonly versionText?: string;
 }
 
 const QUORATE_CONVENTIONS: Conventions = {
-  arrange: (args) => normalizeEtcdctlArgs(toQuorateArgs(args, calledName())),
+  normalizeArgs: (args) => normalizeEtcdctlArgs(toQuorateArgs(args, invokedName())),
   exitCodeAfter: (error) => (error instanceof CommandError ? error.exitCode : 1),
-  namesStatus: true,
+  printsStatusCode: true,
   // `--version` stays the bare version, which scripts compare.
   versionText: QUORATE_BUILD,
 };
@@ -52,11 +52,11 @@ function exitIfDone(): void {
   setTimeout(flushAndExit, LINGER_MS).unref();
 }
 
-async function parseAndRun(makeProgram: ProgramMaker, { arrange: normalizeArgs, versionText }: Conventions): Promise<void> {
+async function parseAndRun(makeProgram: ProgramMaker, { normalizeArgs, versionText }: Conventions): Promise<void> {
   const args = normalizeArgs(originalArgs());
   // Overwrite the process title if it may show a password, because other users of the machine can see the arguments of every process.
   if (args.some(mayHoldPassword)) {
-    process.title = `${calledName()} ${args[0] ?? ""}`;
+    process.title = `${invokedName()} ${args[0] ?? ""}`;
     nameProcess();
   }
   const program = makeProgram();
@@ -76,13 +76,13 @@ function exitOnOutputError(error: NodeJS.ErrnoException): void {
   const isHandledByCommand = process.stdout.listenerCount("error") > 1;
   if (isHandledByCommand) return;
   if (error.code === "EPIPE") process.exit(signalExitCode("SIGPIPE"));
-  console.error(`Error: Cannot write the output: ${systemReason(error)}.`);
+  console.error(`Error: Cannot write the output: ${describeFileError(error)}.`);
   process.exit(1);
 }
 
 export async function reportFailure(
   thrown: unknown,
-  { exitCodeAfter, namesStatus: printsStatusCode }: Conventions = QUORATE_CONVENTIONS,
+  { exitCodeAfter, printsStatusCode }: Conventions = QUORATE_CONVENTIONS,
 ): Promise<void> {
   const error = asError(thrown);
   console.error(await describe(error, printsStatusCode));
@@ -94,7 +94,7 @@ async function describe(error: Error, printsStatusCode: boolean): Promise<string
     const hint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
     const text = `Error: ${printsStatusCode ? `${error.code}: ` : ""}${printable(error.message)}${hint}`;
     const flags = runningCommand?.opts<ConnectionFlags>() ?? {};
-    const advice = needsLook(error) ? await diagnoseTimeout(flags).catch(() => undefined) : adviceOn(error);
+    const advice = needsDiagnosis(error) ? await diagnoseTimeout(flags).catch(() => undefined) : adviceOn(error);
     return advice === undefined ? text : `${text}\n${printable(advice)}`;
   }
   if (error instanceof ClaimLostError) return `Error: ${printable(error.message)}`;
@@ -105,8 +105,8 @@ async function describe(error: Error, printsStatusCode: boolean): Promise<string
   const { code, syscall, path } = error as NodeJS.ErrnoException;
   if (code === "EPIPE") return "Error: Cannot write everything, because the reader has closed the pipe.";
   if (syscall !== undefined && path !== undefined)
-    return printable(`Error: Cannot use ${path}: ${systemReason(error, path)}.`);
-  if (syscall !== undefined || isDiskFull(error)) return printable(`Error: ${explained(error)}`);
+    return printable(`Error: Cannot use ${path}: ${describeFileError(error, path)}.`);
+  if (syscall !== undefined || isDiskFull(error)) return printable(`Error: ${explainError(error)}`);
   // The stack helps to find the cause of an unexpected error.
   const { message, stack = "" } = error;
   const text = stack.includes(message) ? stack : `Error: ${message}${/\n {4}at .*/s.exec(stack)?.[0] ?? ""}`;

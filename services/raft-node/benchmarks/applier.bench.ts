@@ -161,7 +161,7 @@ function applierOn(state: AppliedState, directory: string): ApplierActor {
     state,
     snapshots,
     holdMarkers: marks,
-    crashes: NO_CRASHES,
+    crashDetector: NO_CRASHES,
     reports,
     clock,
     background: new BackgroundPace(options.background, { clock, scheduler: systemScheduler }),

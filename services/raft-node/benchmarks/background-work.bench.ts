@@ -63,7 +63,7 @@ async function measure(directory: string, updates: number): Promise<void> {
   });
   const foreground = (): Promise<number[]> =>
     latencies(() => {
-      background.requested();
+      background.recordRequests();
       apply(puts());
     });
 

@@ -59,7 +59,7 @@ async function measure(directory: string, { what, keys, valueBytes }: (typeof CA
       const request = { from, bytesMax: 2 ** 31, withPrevious };
       const bytes = timed(times, () =>
         encodeHistory(
-          { ...stateMachine.position, view: store, simpleRevisions: stateMachine.simpleRevisions },
+          { ...stateMachine.position, view: store, repeatedChanges: stateMachine.repeatedChanges },
           request,
           { authVersion: 2 },
         ),

@@ -6,9 +6,9 @@ export {
   NODE_SETTINGS,
   parseNodeOptions,
   parseStoreOptions,
-  type GivenNodeOptions,
+  type ParsedNodeOptions,
 } from "./options";
-export { checkLeftOut, checkStartSettings, parseInitialMembers, requestedRoleOf } from "./start-settings";
+export { checkOmittedMembers, checkStartSettings, parseInitialMembers, requestedRoleOf } from "./start-settings";
 export {
   restoreMembers,
   type RestoredMember,
@@ -23,13 +23,13 @@ export { loadEngine, processorLevel } from "@quorate/storage-rocksdb";
 export type { PeerAccess } from "./healing/ask-leader";
 export { requestOnBootstrapSubject, serveBootstrapSubject } from "./messages/founding-subject";
 export { NodeHost } from "./lifecycle/node-host";
-export type { WatchedHost } from "./lifecycle/rival-cluster-monitor";
+export type { RunningMemberHost } from "./lifecycle/rival-cluster-monitor";
 export { recoverInPlace } from "./lifecycle/recover-in-place";
 export { readExpectedVoters, writeExpectedVoters } from "./disaster/expected-voters";
 export { surveyFromCopy, surveyFromStatus, type StoppedMemberSurvey } from "./lifecycle/survey-answers";
 export { readSources, type KnownBackups } from "./disaster/known-sources";
 export { readLastWriteTime } from "./lifecycle/measure-data";
-export { requestSurvey, existsSoon, type RunningSurvey } from "./lifecycle/survey-file";
+export { requestSurvey, existsAsync, type RunningSurvey } from "./lifecycle/survey-file";
 export { toLifecycleFlags } from "./lifecycle/node-flags";
 export { queryMemberReports, queryNodeStatus } from "./lifecycle/member-reports";
 export { isLogInUse, openMemberCopy, type CopyContents } from "./startup/restore/member-copy";

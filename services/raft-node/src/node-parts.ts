@@ -29,7 +29,7 @@ type KindsHandledBy<Part> = Part extends { readonly reports: infer Handlers } ? 
 type UnhandledKinds<Parts extends readonly NodePart[]> = Exclude<NodeReport["kind"], KindsHandledBy<Parts[number]>>;
 
 /** Lets the compiler name a kind of report for which none of the parts has a handler. */
-export type HearingAllReports<Parts extends readonly NodePart[]> = [UnhandledKinds<Parts>] extends [never]
+export type HandlingAllReports<Parts extends readonly NodePart[]> = [UnhandledKinds<Parts>] extends [never]
   ? Parts
   : { readonly unhandled: UnhandledKinds<Parts> };
 

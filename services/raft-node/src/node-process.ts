@@ -1,28 +1,28 @@
 import { randomBytes } from "node:crypto";
 import { readdir } from "node:fs/promises";
 import { hexId, isDiskFull, asError, pause, systemClock } from "@quorate/base";
-import { instantCheck, PageServer, pageServerOptions, type HealthCheck } from "@quorate/http-server";
+import { synchronousCheck, ProbeServer, probeServerOptions, type HealthCheck } from "@quorate/http-server";
 import { markRetired, retirementText, type RetirementCause, type Run } from "@quorate/lifecycle";
-import { explainFence, type FenceMarker, readFence, putFence, changeRecord } from "@quorate/member-folder";
-import { keepMemoryLimit, tuneV8 } from "@quorate/memory";
-import { explained } from "@quorate/options";
+import { explainFence, type FenceMarker, readFence, writeFence, changeRecord } from "@quorate/member-folder";
+import { enforceMemoryLimit, tuneV8 } from "@quorate/memory";
+import { explainError } from "@quorate/options";
 import { DivergedError } from "@quorate/raft";
 import { onStopSignals, onUnexpectedError } from "@quorate/service";
 import { loadEngine } from "@quorate/storage-rocksdb";
 import type { Logger, Tracing } from "@quorate/telemetry";
 import type { DirectLinkProvider } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
-import { giveUpBallast } from "./startup/ballast";
+import { deleteBallast } from "./startup/ballast";
 import { EXIT } from "./exit-codes";
 import { FORMATS } from "./formats";
 import { CorruptStateError, isCorruption, OnlyCopyError, type DetectedCorruption } from "./disk/damage";
-import { pageMetrics } from "./monitoring/page-metrics";
-import type { GivenNodeOptions, NodeOptions } from "./options";
-import { startAdvice } from "./startup/start-advice";
-import { isTooOld, startExitCode, unexpectedEnd } from "./startup/exit-reasons";
+import { createEndpointMetrics } from "./monitoring/page-metrics";
+import type { ParsedNodeOptions, NodeOptions } from "./options";
+import { collectStartAdvice } from "./startup/start-advice";
+import { isBuildTooOld, startExitCode, describeFatalError } from "./startup/exit-reasons";
 import { repairOverlaidData } from "./startup/overlaid-data";
 import { startNode, type NodeEnvironment, type RunningNode } from "./wiring";
-import { decidedOptions } from "./lifecycle/node-flags";
+import { resolveNodeOptions } from "./lifecycle/node-flags";
 import { toApplicant, NodeHost } from "./lifecycle/node-host";
 import { ScaleIn } from "./membership/scale-in";
 import { parsePodName, readReplicas } from "./membership/stateful-set";
@@ -42,15 +42,15 @@ interface LifecycleResult {
 
 export interface NodeProcessDependencies extends Pick<NodeEnvironment, "quarantined"> {
   /** `quorate member` has run the lifecycle already, to start its broker. Default: this process runs it now. */
-  readonly decided?: LifecycleResult;
+  readonly lifecycleResult?: LifecycleResult;
   readonly logger: Logger;
   readonly tracing: Tracing;
   /** Carries some of the messages without the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
   /** Starts the services that need the node: a member's fan-out and gateway. They stop before the node. An error ends the process. */
-  readonly above?: (node: RunningNode) => Promise<StoppableService>;
+  readonly startDependents?: (node: RunningNode) => Promise<StoppableService>;
   /** The broker of `quorate member`, which the node needs. It runs already, and is stopped last. */
-  readonly below?: StoppableService;
+  readonly broker?: StoppableService;
 }
 
 /** How long a member that has fenced itself may take to tell the others, in milliseconds. */
@@ -66,21 +66,21 @@ export class NodeProcess {
   #running: RunningNode | undefined;
   #scaleIn: ScaleIn | undefined;
   #dependents: StoppableService | undefined;
-  #httpServer: PageServer | undefined;
+  #httpServer: ProbeServer | undefined;
   #isStopping = false;
   #isFencing = false;
   /** Tells the other members of corruption that is found before the node is up. */
   #announce: ((why: string) => Promise<void>) | undefined;
 
   constructor(
-    private readonly options: GivenNodeOptions,
+    private readonly options: ParsedNodeOptions,
     private readonly dependencies: NodeProcessDependencies,
   ) {}
 
   async run(): Promise<void> {
     const { options } = this;
-    const { logger, tracing, above: startDependents, directLink, quarantined } = this.dependencies;
-    keepMemoryLimit(options.memoryLimit, logger);
+    const { logger, tracing, startDependents, directLink, quarantined } = this.dependencies;
+    enforceMemoryLimit(options.memoryLimit, logger);
     const crashCause = "a bug, or unforeseen corruption";
     onUnexpectedError((error) => this.#die(crashCause, error));
     onStopSignals(logger, (signal) => {
@@ -89,7 +89,7 @@ export class NodeProcess {
     });
     try {
       // The health and metrics endpoints come first, so that a supervisor sees that the process is starting. In `quorate member` the node has no addresses for them, and the gateway serves them.
-      this.#httpServer = await PageServer.listen(pageServerOptions(options), {
+      this.#httpServer = await ProbeServer.listen(probeServerOptions(options), {
         logger,
         ready: this.#readiness(),
         live: [
@@ -98,12 +98,12 @@ export class NodeProcess {
             run: (verdict) => (this.#running ? this.#running.threadCheck.run(verdict) : verdict(undefined)),
           },
         ],
-        registry: pageMetrics(() => this.#running),
+        registry: createEndpointMetrics(() => this.#running),
       });
       loadEngine(); // before the threads, which then neither choose nor compile it
       repairOverlaidData(options.dataDir, logger);
-      const { host, run } = this.dependencies.decided ?? (await this.#runLifecycle());
-      const resolvedOptions = decidedOptions(options, run);
+      const { host, run } = this.dependencies.lifecycleResult ?? (await this.#runLifecycle());
+      const resolvedOptions = resolveNodeOptions(options, run);
       this.#resolvedOptions = resolvedOptions;
       this.#running = await startNode(resolvedOptions, {
         logger,
@@ -178,14 +178,14 @@ export class NodeProcess {
 
   /** The member's id for logs and fence markers. Corruption may be found before the id is known. */
   get #displayId(): string {
-    const ids = this.#resolvedOptions ?? this.dependencies.decided?.run.identity ?? this.options.givenIds;
+    const ids = this.#resolvedOptions ?? this.dependencies.lifecycleResult?.run.identity ?? this.options.givenIds;
     return ids === undefined ? "unknown" : hexId(ids.memberId);
   }
 
   /** Logs advice about the setup. It runs in the background, because it sends requests to brokers. */
   #logAdvice(options: NodeOptions, node: RunningNode): void {
     const { logger } = this.dependencies;
-    void startAdvice(options, node.status()).then((advice) => {
+    void collectStartAdvice(options, node.status()).then((advice) => {
       for (const { text, remedy } of advice) logger.warn(text, { remedy });
     });
   }
@@ -211,7 +211,7 @@ export class NodeProcess {
     await this.#dependents?.stop();
     await this.#scaleIn?.[Symbol.asyncDispose]();
     await this.#running?.stop();
-    await this.dependencies.below?.stop();
+    await this.dependencies.broker?.stop();
     await this.#httpServer?.[Symbol.asyncDispose]();
   }
 
@@ -223,7 +223,7 @@ export class NodeProcess {
       return broker === undefined ? [] : [broker, ...member, this.#running!.diskCheck];
     };
     return [
-      instantCheck("not_stopping", () => (this.#isStopping ? "this process ends" : undefined)),
+      synchronousCheck("not_stopping", () => (this.#isStopping ? "this process ends" : undefined)),
       ...names.map((name): HealthCheck => ({
         name,
         run: (verdict) => {
@@ -285,7 +285,7 @@ export class NodeProcess {
     this.#isFencing = true;
     this.#isStopping = true;
     try {
-      await this.dependencies.below?.stop();
+      await this.dependencies.broker?.stop();
       restartProcess();
     } catch (error) {
       this.dependencies.logger.error("cannot start again", { error: asError(error) });
@@ -340,7 +340,7 @@ export class NodeProcess {
     const at = new Date().toISOString();
     const marker: FenceMarker = { part, why, at, memberName: name, memberId: this.#displayId, isOnlyCopy };
     try {
-      putFence(dataDir, marker);
+      writeFence(dataDir, marker);
     } catch (error) {
       this.dependencies.logger.error(
         "the fence could not be written: check its disk before you start this member again",
@@ -357,8 +357,8 @@ export class NodeProcess {
       this.#fence({ part: "state", why: error.message }, error.isOnlyCopy);
     else if (this.options.autoHeal && isCorruption(error))
       this.#fence({ part: "log", why: error.message }, error instanceof OnlyCopyError);
-    if (isDiskFull(error)) giveUpBallast(this.options.dataDir, this.dependencies.logger);
-    this.dependencies.logger.error(`cannot start: ${explained(error)}`, {
+    if (isDiskFull(error)) deleteBallast(this.options.dataDir, this.dependencies.logger);
+    this.dependencies.logger.error(`cannot start: ${explainError(error)}`, {
       code: (error as { code?: string }).code,
     });
     if (!isCorruption(error)) process.exit(startExitCode(error));
@@ -374,11 +374,11 @@ export class NodeProcess {
       return void this.#retire({ state: "diverged", fromIndex: error.fromIndex });
     if (isCorruption(error)) return this.#onCorruption({ part: "state", why: error.message });
     const { logger } = this.dependencies;
-    if (isTooOld(error)) {
+    if (isBuildTooOld(error)) {
       logger.error(`ending: this build is too old for its cluster: ${error.message}`);
       process.exit(EXIT.unsupportedVersion);
     }
-    const { text, code } = unexpectedEnd(what, error);
+    const { text, code } = describeFatalError(what, error);
     logger.error(`ending: ${text}`, { error });
     process.exit(code);
   }

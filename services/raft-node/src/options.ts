@@ -33,7 +33,7 @@ import { DEFAULT_LEADER_PRIORITY } from "./sites/placements";
 import type { AlarmClearing } from "./space/space-alarm";
 import { parseAutoCompaction, type AutoCompaction } from "./space/auto-compaction";
 import {
-  checkLeftOut,
+  checkOmittedMembers,
   checkStartSettings,
   hasGivenId,
   parseInitialMembers,
@@ -44,7 +44,7 @@ import {
 } from "./start-settings";
 
 /** The options of a raft-node once the lifecycle has determined its member id and cluster id. */
-export interface NodeOptions extends GivenNodeOptions {
+export interface NodeOptions extends ParsedNodeOptions {
   readonly memberId: MemberId;
   readonly clusterId: bigint;
   /** The lineage from the member's record, without the cluster id. Default: no nonce and no ancestors. */
@@ -52,10 +52,10 @@ export interface NodeOptions extends GivenNodeOptions {
 }
 
 /** The validated options of a raft-node, as the user has given them. Times are in milliseconds. */
-export interface GivenNodeOptions extends BrokerSettings, LogSettings, TlsSettings, Partial<StartSettings> {
+export interface ParsedNodeOptions extends BrokerSettings, LogSettings, TlsSettings, Partial<StartSettings> {
   readonly name: string;
   readonly cluster: ClusterName;
-  readonly givenIds?: Flags["givenIds"];
+  readonly givenIds?: Flags["explicitIds"];
   readonly mustJoin: boolean;
   readonly dataDir: string;
   readonly initialCluster: readonly InitialMember[];
@@ -370,7 +370,7 @@ function checkNames(options: OptionsOf<typeof NODE_OPTIONS>): string[] {
     return [
       `--initial-cluster does not name ${name}, which is --name. To add it to a running cluster, use --join`,
     ];
-  return checkLeftOut(options.initialClusterWithout, initialMembers);
+  return checkOmittedMembers(options.initialClusterWithout, initialMembers);
 }
 
 function checkIds(memberId: string, options: OptionsOf<typeof NODE_OPTIONS>): string[] {
@@ -395,7 +395,7 @@ function checkIds(memberId: string, options: OptionsOf<typeof NODE_OPTIONS>): st
  * @throws {ConfigurationError} lists all invalid options.
  * @throws {InformationRequest} for `--help` and `--version`.
  */
-export function parseNodeOptions(argv: readonly string[], env: Environment): GivenNodeOptions {
+export function parseNodeOptions(argv: readonly string[], env: Environment): ParsedNodeOptions {
   const { memberId, clusterId, ...parsed } = parse(argv, env);
   const { name, cluster, peerUrls, join: mustJoin = false } = parsed;
   const givenIds =
@@ -441,7 +441,7 @@ export function checkNodeSettings(settings: NodeSettings): string[] {
 }
 
 /** Returns the peer URLs for the member list. Members talk through the broker, so its address is shown if they have no peer URL. Credentials are left out. */
-export function shownPeerUrls({
+export function peerUrlsForMemberList({
   peerUrls,
   natsUrl,
 }: Pick<NodeOptions, "peerUrls" | "natsUrl">): readonly string[] {

@@ -2,17 +2,17 @@ import { hexId, type ActorRef } from "@quorate/base";
 import { lossIndexOf, precedesRecovery, type LogEnd } from "@quorate/lineage";
 import type { Revision } from "@quorate/mvcc";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
-import { owesJump, type Membership } from "@quorate/state-machine";
+import { hasPendingRevisionJump, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus, StatusReport } from "@quorate/wire";
 import { LargeResponses } from "./answers/large-answers";
-import { ApplyFailures } from "./integrity/apply-failures";
+import { ApplyFailureHandler } from "./integrity/apply-failures";
 import { SiteRequestHandler, type SiteRequestHandlerDependencies } from "./sites/site-orders";
 import type { AutoCompaction } from "./space/auto-compaction";
-import { autoCompactionTicker } from "./space/auto-compactor";
+import { createAutoCompactionTicker } from "./space/auto-compactor";
 import { SpaceAlarm, type QuotaOptions } from "./space/space-alarm";
 import type { RevisionAge } from "./space/history-samples";
-import { Space } from "./space/space";
+import { SpaceMonitor } from "./space/space";
 import {
   Consensus,
   initialConfiguration,
@@ -31,21 +31,21 @@ import { ExpiredLeases } from "./leases/expired-leases";
 import { LeaseLimit, type LeaseLimitOptions } from "./leases/lease-limit";
 import { LeaseKeeper } from "./leases/lease-keeper";
 import { AttributePublisher } from "./membership/attribute-publisher";
-import { ClusterVersionRaise } from "./membership/cluster-version-raise";
+import { ClusterVersionRaiser } from "./membership/cluster-version-raise";
 import { RemovalHandshake } from "./membership/removal-handshake";
 import { NodeServer, type NodeServerDependencies } from "./server/node-server";
 import type { Timeline } from "./timeline/timeline";
 import { FeedServer } from "./watch-feed/feed-server";
 import type { ApplierReport } from "./messages/applier-messages";
-import { backupServer, snapshotServer } from "./snapshots/chunk-servers";
+import { createBackupServer, createSnapshotServer } from "./snapshots/chunk-servers";
 import { SnapshotFetcher } from "./snapshots/snapshot-fetcher";
-import { maintenanceServer } from "./server/maintenance-server";
+import { createMaintenanceServer } from "./server/maintenance-server";
 import type { RelayServer } from "./messages/relay-server";
 import { Healer, type HealerOptions } from "./healing/healer";
 import type { Placement } from "./sites/placements";
 import { RemovalCheck } from "./healing/removal-check";
 import { NodeWitness, type NodeWitnessDependencies } from "./witness/node-witness";
-import { NodeParts, type NodePart, type NodeReport, type HearingAllReports } from "./node-parts";
+import { NodeParts, type NodePart, type NodeReport, type HandlingAllReports } from "./node-parts";
 
 export interface RaftNodeOptions extends ConsensusOptions {
   /** How fast a snapshot is fetched. */
@@ -62,7 +62,7 @@ export interface RaftNodeOptions extends ConsensusOptions {
     /** Whether a member compares its state with the others before it serves. */
     readonly initialCorruptCheck: boolean;
   };
-  readonly healing: Pick<HealerOptions, "spareAfterMs" | "perHourMax" | "initialMembers">;
+  readonly healing: Pick<HealerOptions, "spareAfterMs" | "replacementsPerHourMax" | "initialMembers">;
   /** Whether this member comes back by itself after it was replaced. */
   readonly autoHeal: boolean;
   /** This member's site and leader priority. Default: no site, and the usual priority. */
@@ -88,7 +88,7 @@ export interface RaftNodeDependencies
       | "snapshots"
       | "queryWitness"
       | "leaderLostAfterMs"
-      | "toldRemoved"
+      | "onRemoved"
       | "integrity"
       | "stateReplaced"
       | "repaired"
@@ -116,7 +116,7 @@ export interface RaftNodeDependencies
   readonly historyAges?: readonly RevisionAge[];
   /** Records the cluster's events and the times of revisions. Default: none is kept. */
   readonly timeline?: Timeline;
-  /** Raft stands still until {@link RaftNode.release}: this member neither votes nor leads, and stores nothing. Default: no. */
+  /** Raft stands still until {@link RaftNode.unfence}: this member neither votes nor leads, and stores nothing. Default: no. */
   readonly isFenced?: boolean;
   /** Called when the state differs from that of the other members: this member must fence itself. It is called again until it does. */
   readonly onCorrupt: (why: string) => void;
@@ -129,7 +129,7 @@ export interface NodeCounts extends Readonly<ReadCounts> {
   readonly directPeers: readonly MemberId[];
   /** Reads that gateways requested. */
   readonly reads: number;
-  readonly leaders: number;
+  readonly leaderChanges: number;
 }
 
 /** How often the leader looks for expired leases (etcd: 500 ms). A lease may outlive its TTL by as much. */
@@ -157,11 +157,11 @@ export class RaftNode {
   readonly #lessor: LeaseKeeper;
   readonly #expiredLeases = new ExpiredLeases();
   readonly #quota: SpaceAlarm;
-  readonly #space: Space;
+  readonly #space: SpaceMonitor;
   readonly #consensus: Consensus;
   readonly #removalHandshake: RemovalHandshake;
   readonly #attributes: AttributePublisher;
-  readonly #versionRaiser: ClusterVersionRaise;
+  readonly #versionRaiser: ClusterVersionRaiser;
   readonly #healer: Healer;
   readonly #sites: SiteRequestHandler;
   readonly #witness: NodeWitness;
@@ -170,7 +170,7 @@ export class RaftNode {
   readonly #hashCheck: HashCheck;
   /** Completed scrubs since the start. */
   readonly #scrubs = { state: 0, log: 0 };
-  readonly #applyFailureHandler: ApplyFailures;
+  readonly #applyFailureHandler: ApplyFailureHandler;
   readonly #largeResponses: LargeResponses;
   readonly #server: NodeServer;
   readonly #feed: FeedServer;
@@ -215,7 +215,7 @@ export class RaftNode {
       options.leases &&
       new LeaseLimit(options.leases, {
         logger,
-        tell: (isFull) => this.#consensus.leaderNotices.tellLeases(isFull),
+        notifyGateways: (isFull) => this.#consensus.leaderNotices.setFullOfLeases(isFull),
       });
     this.#lessor = new LeaseKeeper(
       {
@@ -249,11 +249,11 @@ export class RaftNode {
         clock,
         logger,
         view,
-        judged: (verdict, why) => this.#corruption.judged(verdict, why),
+        onMismatch: (verdict, why) => this.#corruption.handleVerdict(verdict, why),
       },
     );
     this.#corruption.opened(position);
-    this.#applyFailureHandler = new ApplyFailures({ memberId }, { raft, view, clock, logger });
+    this.#applyFailureHandler = new ApplyFailureHandler({ memberId }, { raft, view, clock, logger });
     const retire = (why: string): void => scheduler.post(() => removed(why));
     this.#membership = membership;
     this.#isFenced = dependencies.isFenced === true;
@@ -266,7 +266,7 @@ export class RaftNode {
       subjects,
       leader: () => view().raft.leader,
     });
-    this.#versionRaiser = new ClusterVersionRaise(
+    this.#versionRaiser = new ClusterVersionRaiser(
       { memberId, clusterVersionMax: options.clusterVersionMax },
       {
         raft,
@@ -335,8 +335,8 @@ export class RaftNode {
     }
 
     this.#largeResponses = new LargeResponses({ applier, clock });
-    this.#server = this.#createServer(this.#space.guarding(raft));
-    this.#maintenance = maintenanceServer(memberId, {
+    this.#server = this.#createServer(this.#space.withAdmissionControl(raft));
+    this.#maintenance = createMaintenanceServer(memberId, {
       transport,
       subjects,
       applier,
@@ -355,8 +355,8 @@ export class RaftNode {
         leaderLostAfterMs: () => this.#witness.leaderLostAfterMs,
       },
     );
-    this.#snapshots = snapshotServer({ clusterId, memberId }, bulkDependencies);
-    this.#backups = backupServer(memberId, bulkDependencies);
+    this.#snapshots = createSnapshotServer({ clusterId, memberId }, bulkDependencies);
+    this.#backups = createBackupServer(memberId, bulkDependencies);
     this.#slowTicker = new Ticker(
       { intervalMs: LEASE_SCAN_MS },
       { clock, scheduler, tick: () => this.#parts.tick() },
@@ -366,7 +366,7 @@ export class RaftNode {
     const configuration = initialConfiguration(dependencies);
     this.#hasClusterState = configuration.incoming.length > 0 && !this.#precedesJump(membership);
     this.#removalHandshake.configurationApplied(configuration, membership.removed.includes(memberId));
-    if (membership.founded) this.#distributeMembership(membership);
+    if (membership.isBootstrapped) this.#distributeMembership(membership);
   }
 
   start(): void {
@@ -383,7 +383,7 @@ export class RaftNode {
     if (stateIsWhole) {
       if (!this.options.integrity.initialCorruptCheck) return this.#serve();
       this.#maintenance.open();
-      return this.#hashCheck.initially((why) => (why === undefined ? this.#serve() : corrupt(why)));
+      return this.#hashCheck.checkAtStartup((why) => (why === undefined ? this.#serve() : corrupt(why)));
     }
     logger.error(
       "the state is corrupt: it ends before the log begins. This member serves nothing until a snapshot has replaced it",
@@ -395,7 +395,7 @@ export class RaftNode {
   }
 
   /** Lets a member that has started fenced take part in Raft. */
-  release(): void {
+  unfence(): void {
     if (!this.#isFenced) return;
     this.#isFenced = false;
     this.#consensus.peers.start();
@@ -413,13 +413,13 @@ export class RaftNode {
   }
 
   /** Transfers the leadership, if this member has it. See {@link Consensus.transferLeadership}. */
-  handOver(withinMs: number): Promise<void> {
-    return this.#consensus.handOver(withinMs);
+  transferLeadership(withinMs: number): Promise<void> {
+    return this.#consensus.transferLeadership(withinMs);
   }
 
   /** Transfers the leadership before a graceful stop. With a witness it also waits until the others can serve without this member. */
   prepareStop(transferTimeoutMs: number): Promise<void> {
-    return this.#witness.leave(() => this.handOver(transferTimeoutMs));
+    return this.#witness.leave(() => this.transferLeadership(transferTimeoutMs));
   }
 
   get witness(): Pick<NodeWitness, "status" | "awaitsRenewal" | "announceStop" | "stopped"> {
@@ -455,9 +455,9 @@ export class RaftNode {
     this.#isLeaving = true;
     this.#parts.stopServing();
     this.#snapshots.close();
-    this.#corruption.announce(why);
-    await this.handOver(withinMs);
-    this.#corruption.announce(why); // again, for the new leader
+    this.#corruption.announceCorruption(why);
+    await this.transferLeadership(withinMs);
+    this.#corruption.announceCorruption(why); // again, for the new leader
   }
 
   stop(): void {
@@ -474,7 +474,7 @@ export class RaftNode {
   }
 
   /** Whether it serves under a leader at another site. */
-  get isLeaderFar(): boolean {
+  get isLeaderAtOtherSite(): boolean {
     const site = this.options.placement?.site;
     if (site === undefined) return false;
     const { leader } = this.raftStatus;
@@ -492,9 +492,9 @@ export class RaftNode {
 
   /** The counters behind this member's metrics. */
   get counts(): NodeCounts {
-    const { peers, loop, leaders } = this.#consensus;
+    const { peers, loop, leaderChanges: leaders } = this.#consensus;
     const { traffic, directPeers } = peers;
-    return { traffic, directPeers, ...loop.readCounts, reads: this.#server.reads, leaders };
+    return { traffic, directPeers, ...loop.readCounts, reads: this.#server.reads, leaderChanges: leaders };
   }
 
   /** Returns the member list, which costs less than the whole status. */
@@ -506,7 +506,7 @@ export class RaftNode {
     const { raft, position, databaseBytes, condition } = this.#consensus.view();
     const { quotaBytes } = this.options.quota;
     const { identity, incarnation } = this.dependencies.start;
-    const { status: witness, objects: witnessObjects } = this.#witness;
+    const { status: witness, witnessKeys: witnessObjects } = this.#witness;
     return {
       clusterId: identity.clusterId,
       memberId: identity.memberId,
@@ -554,11 +554,11 @@ export class RaftNode {
     const consensus = this.#consensus;
     const compaction =
       autoCompaction !== undefined && autoCompaction.mode !== "space"
-        ? autoCompactionTicker(autoCompaction, { raft, view, clock, scheduler, logger })
+        ? createAutoCompactionTicker(autoCompaction, { raft, view, clock, scheduler, logger })
         : undefined;
-    const toFeed = this.#feed.report.bind(this.#feed);
-    const toFetcher = this.#fetcher.report.bind(this.#fetcher);
-    const toFailures = this.#applyFailureHandler.report.bind(this.#applyFailureHandler);
+    const toFeed = this.#feed.handleReport.bind(this.#feed);
+    const toFetcher = this.#fetcher.handleReport.bind(this.#fetcher);
+    const toFailures = this.#applyFailureHandler.handleReport.bind(this.#applyFailureHandler);
     const toLoop = (report: NodeReport & RaftMessage): void => consensus.tell(report);
     const parts = [
       { stop: () => this.#applier.stop() },
@@ -575,7 +575,7 @@ export class RaftNode {
         // If the source of a recovery stays away, the operator must be able to log in here and fail over again. Watches still wait.
         // A restored member without a leader allows logins too, for `quorate doctor`.
         tick: () => {
-          const isWaiting = this.#awaitsRecovery || owesJump(this.#membership);
+          const isWaiting = this.#awaitsRecovery || hasPendingRevisionJump(this.#membership);
           this.#ticksWithoutSource = isWaiting && !view().raft.leader ? this.#ticksWithoutSource + 1 : 0;
           if (this.#ticksWithoutSource === SOURCE_WAIT_TICKS && !this.#isLeaving) this.#server.open();
         },
@@ -617,7 +617,7 @@ export class RaftNode {
       },
       {
         stop: () => this.#largeResponses.close(),
-        reports: { "answer-parts": (report) => this.#largeResponses.report(report) },
+        reports: { "answer-parts": (report) => this.#largeResponses.handleReport(report) },
       },
       {
         tick: () => this.#lessor.handle({ kind: "tick" }),
@@ -706,7 +706,7 @@ export class RaftNode {
       { start: () => this.#slowTicker.start(), stop: () => this.#slowTicker[Symbol.dispose]() },
       { start: () => compaction?.start(), stop: () => compaction?.[Symbol.dispose]() },
     ] satisfies NodePart[];
-    return parts satisfies HearingAllReports<typeof parts>;
+    return parts satisfies HandlingAllReports<typeof parts>;
   }
 
   #scrubbed({ database, rows, bytes, tookMs }: ScrubReport): void {
@@ -717,7 +717,7 @@ export class RaftNode {
   #createConsensus(): Consensus {
     return new Consensus(this.options, {
       ...this.dependencies,
-      applier: this.#space.sampling(this.#applier),
+      applier: this.#space.withKeySampling(this.#applier),
       ticked: () => {
         this.#slowTicker.nudge();
         // Both are urgent. A new cluster at the first version has no users and stores large values twice. Until its attributes are in
@@ -731,7 +731,7 @@ export class RaftNode {
       snapshots: this.#fetcher,
       queryWitness: (object, claim) => void this.#witness.client.readOrClaim(object, claim),
       leaderLostAfterMs: () => this.#witness.leaderLostAfterMs,
-      toldRemoved: (by) => this.#removalHandshake.told(by),
+      onRemoved: (by) => this.#removalHandshake.confirm(by),
       integrity: {
         currentReport: () => {
           const effects = this.#corruption.digest;
@@ -765,9 +765,9 @@ export class RaftNode {
     });
   }
 
-  #createSpace(raft: ActorRef<RaftMessage>, view: () => NodeView): Space {
+  #createSpace(raft: ActorRef<RaftMessage>, view: () => NodeView): SpaceMonitor {
     const { clock, logger, liveBytes = () => 0, historyAges = [] } = this.dependencies;
-    return new Space(
+    return new SpaceMonitor(
       { ...this.options.quota, autoCompaction: this.options.autoCompaction },
       {
         raft,
@@ -776,7 +776,7 @@ export class RaftNode {
         logger,
         liveBytes,
         historyAges,
-        roomChanged: (room) => this.#consensus.leaderNotices.roomChanged(room),
+        freeSpaceChanged: (room) => this.#consensus.leaderNotices.freeSpaceChanged(room),
       },
       this.dependencies,
     );
@@ -801,13 +801,13 @@ export class RaftNode {
           standbys: this.standbys,
           witness: this.#witness.status,
         }),
-        handleSiteRequest: (order) => this.#sites.take(order),
-        handleWitnessRequest: (address) => this.#witness.changes.take(address),
+        handleSiteRequest: (order) => this.#sites.handle(order),
+        handleWitnessRequest: (address) => this.#witness.changes.handleRequest(address),
         leaderChosen: (member) => this.#healer.leaderChosen(member),
         directPeers: () => this.#consensus.peers.directPeers,
         expiredLeases: this.#expiredLeases,
         clusterVersion: () => this.#membership.clusterVersion,
-        owesJump: () => owesJump(this.#membership),
+        isRevisionJumpPending: () => hasPendingRevisionJump(this.#membership),
         responsePart: (request, send) => this.#largeResponses.requestPart(request, send),
         partsTransport: feedTransport,
       },
@@ -819,8 +819,8 @@ export class RaftNode {
     const { clusterId, refoundedFrom } = this.dependencies.start.identity;
     // The log of a forced cluster begins with the entries of the former one, also for a member that joins later.
     const isFormer =
-      membership.clusterId !== clusterId && (membership.founded || refoundedFrom !== undefined);
-    return isFormer || owesJump(membership) || this.#precedesRecovery(membership);
+      membership.clusterId !== clusterId && (membership.isBootstrapped || refoundedFrom !== undefined);
+    return isFormer || hasPendingRevisionJump(membership) || this.#precedesRecovery(membership);
   }
 
   #precedesRecovery(membership: Membership): boolean {
@@ -845,7 +845,7 @@ export class RaftNode {
   }
 
   #distributeMembership(membership: Membership): void {
-    this.#consensus.showMembership(membership);
+    this.#consensus.setMembership(membership);
     const { clusterVersion: version } = membership;
     if (version !== this.#membership.clusterVersion)
       this.dependencies.logger.info("cluster version", { version });

@@ -88,7 +88,7 @@ export function checkStartSettings(settings: JoinSettings): string[] {
 }
 
 /** Checks `--initial-cluster-without`. */
-export function checkLeftOut(
+export function checkOmittedMembers(
   without: readonly string[] | undefined,
   initialMembers: readonly Pick<InitialMember, "name">[],
 ): string[] {

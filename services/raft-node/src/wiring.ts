@@ -1,17 +1,17 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/base";
+import { hexId, nextTickScheduler, systemClock, systemScheduler } from "@quorate/base";
 import { credentialExpiries, watchCredentials } from "@quorate/credentials";
-import { instantCheck, type HealthCheck } from "@quorate/http-server";
+import { synchronousCheck, type HealthCheck } from "@quorate/http-server";
 import {
-  keptRevisionsText,
+  revisionRangeText,
   lineageOf,
   markActive,
   withRecoveryIntent,
   recoveryCommand,
   remedyText,
   type OtherCluster,
-  type Verdict,
+  type AdmissionVerdict,
 } from "@quorate/lifecycle";
 import { recoveryConfirmedAt, precedesRecovery } from "@quorate/lineage";
 import {
@@ -22,15 +22,15 @@ import {
   LOG_DIRECTORY,
   randomClusterId,
 } from "@quorate/member-folder";
-import { fatalBudget, memoryBudget } from "@quorate/memory";
+import { hardLimitBudget, memoryBudget } from "@quorate/memory";
 import { parseDurationMs } from "@quorate/options";
 import { hasVote, isStandby } from "@quorate/quorum";
 import { RAFT_DEFAULTS, type LogIndex, type MemberId, type RaftStatus } from "@quorate/raft";
-import { hasRun, CLUSTER_VERSION_MAX } from "@quorate/state-machine";
+import { hasEverStarted, CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import { describeProcess } from "@quorate/service";
 import { MetricRegistry, QUORATE_BUILD, type Logger, type Tracer } from "@quorate/telemetry";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
-import { s3FilesFromEnv, type MemberMemory } from "@quorate/backup";
+import { s3FilesFromEnv, type MemberBackupMemory } from "@quorate/backup";
 import { openWitnessStore, s3Expiries } from "@quorate/witness";
 import { listMembers } from "./answers/results";
 import { Ballast, trimBallastAtStart } from "./startup/ballast";
@@ -45,14 +45,14 @@ import { waitHistograms } from "./meters/request-waits";
 import type { DetectedCorruption } from "./disk/damage";
 import { registerNodeMetrics } from "./monitoring/node-metrics";
 import type { MeasuredNode } from "./monitoring/page-metrics";
-import { RoundTrips } from "./monitoring/round-trips";
+import { RoundTripProber } from "./monitoring/round-trips";
 import { ThreadMeters } from "./meters/thread-meters";
-import { shownPeerUrls, type NodeOptions } from "./options";
+import { peerUrlsForMemberList, type NodeOptions } from "./options";
 import { electionPrng } from "./consensus/consensus";
 import { RaftNode, type RaftNodeDependencies, type RaftNodeOptions } from "./raft-node";
 import { forceNewCluster } from "./startup/force-new-cluster/force-new-cluster";
 import {
-  handOverMs,
+  leadershipTransferMs,
   connectAndLockId,
   type Connections,
   type ConnectDependencies,
@@ -60,7 +60,7 @@ import {
 import { openData, type OpenData, type OpenDataDependencies } from "./startup/open-data";
 import { nodeReadiness, type Readiness } from "./startup/readiness";
 import { writeStopMarker, takeDowntimeMs } from "./startup/stop-mark";
-import { KeptDirectories } from "./lifecycle/kept-writes";
+import { QuarantinedDirectories } from "./lifecycle/kept-writes";
 import { RivalClusterMonitor, type RivalClusterMonitorDependencies } from "./lifecycle/rival-cluster-monitor";
 import { queryNodeStatus } from "./lifecycle/member-reports";
 import { respondToSurvey, type RunningSurvey } from "./lifecycle/survey-file";
@@ -69,7 +69,7 @@ import { Timeline } from "./timeline/timeline";
 import { TimelineFile } from "./timeline/timeline-file";
 import { TimelineStore } from "./timeline/timeline-store";
 import { SNAPSHOT_WINDOW_CHUNKS } from "./threads/start-threads";
-import { ThreadWatch } from "./threads/thread-watch";
+import { ThreadWatchdog } from "./threads/thread-watch";
 import { awaitVerdict } from "./healing/ask-leader";
 import type { HealRequest } from "./healing/heal-messages";
 
@@ -86,11 +86,11 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProv
   announceStop(): void;
   stop(): Promise<void>;
   /** Repeats a request to the leader until it is decided, or the time is over. */
-  requestFromLeader(request: HealRequest, withinMs: number): Promise<Verdict>;
+  requestFromLeader(request: HealRequest, withinMs: number): Promise<AdmissionVerdict>;
   /** Returns the members that this one can't reach, by their ids in hexadecimal. */
-  unreached(): readonly string[];
+  unreachableIds(): readonly string[];
   /** Whether this member serves under a leader at another site. */
-  isLeaderFar(): boolean;
+  isLeaderAtOtherSite(): boolean;
   /** Retains compacted history for the fan-out of this process. See {@link RaftNode.keepHistoryFrom}. */
   keepHistoryFrom: RaftNode["keepHistoryFrom"];
   /** Asks the brokers whether another member has no subscription. See {@link RaftNode.probe}. */
@@ -180,15 +180,15 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
   const disk = stack.use(new DiskSpace(options.dataDir, systemClock));
   await disk.start();
   stack.use(await watchCredentials(options, s3Expiries));
-  const transferLeadership = async (): Promise<void> => lateBound.node?.handOver(handOverMs(options));
+  const transferLeadership = async (): Promise<void> => lateBound.node?.transferLeadership(leadershipTransferMs(options));
   const status = (): NodeStatus | undefined => lateBound.node?.status();
-  const connections = await connectAndLockId(options, stack, { ...environment, status, handOver: transferLeadership });
+  const connections = await connectAndLockId(options, stack, { ...environment, status, transferLeadership });
   const lineage = { ancestors: [], ...options.lineage, clusterId: options.clusterId };
   const isNew = options.initialClusterState !== "existing";
   if (isNew) changeRecord(options.dataDir, markActive);
   const awaitedMembers = (): string[] => {
     const { members } = lateBound.node?.membership ?? data.membership;
-    return lineage.origin === undefined ? [] : members.flatMap((member) => (hasRun(member) ? [] : hexId(member.id)));
+    return lineage.origin === undefined ? [] : members.flatMap((member) => (hasEverStarted(member) ? [] : hexId(member.id)));
   };
   const rivalMonitor = stack.use(
     new RivalClusterMonitor(
@@ -201,22 +201,22 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
         writes: () => {
           const membership = lateBound.node?.membership ?? data.membership;
           return {
-            after: lateBound.timeline?.newestWrite.earliest ?? 0,
+            writtenAfter: lateBound.timeline?.newestWrite.earliest ?? 0,
             isUnused: membership.isUnused === true || precedesRecovery(lineage, membership),
-            lacks: (entry) => lateBound.node?.lacks(entry) ?? true,
+            lacksEntry: (entry) => lateBound.node?.lacks(entry) ?? true,
           };
         },
         standbySite: (): string | undefined =>
           node.membership.members.find(
-            (member) => isStandby(member) && !peerProber.unreached.includes(hexId(member.id)),
+            (member) => isStandby(member) && !peerProber.unreachableIds.includes(hexId(member.id)),
           )?.site,
         respondToSurvey: (): Promise<void> =>
           respondToSurvey(options.dataDir, () => surveyMembers(node, timeline, connections)),
-        release: () => lateBound.node?.release(),
-        lacksRestored: () => awaitedMembers().length > 0,
+        release: () => lateBound.node?.unfence(),
+        isMissingRestoredMembers: () => awaitedMembers().length > 0,
         mayBeReplaced: (): boolean =>
           node.hasStandbys &&
-          (peerProber.unreached.length > 0 || node.raftStatus.peers.some(({ active }) => !active)),
+          (peerProber.unreachableIds.length > 0 || node.raftStatus.peers.some(({ active }) => !active)),
       },
     ),
   );
@@ -228,18 +228,18 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
   await data.begin();
 
   const peerProber = stack.use(
-    new RoundTrips(
+    new RoundTripProber(
       { memberId: options.memberId, ...PROBE_TIMING },
       { ...connections, clock: systemClock, members: () => node.members() },
     ),
   );
   const sources = stack.use(
-    new SourcesFile({ ...options, directory: environment.host.givenDir }, s3FilesFromEnv(process.env), systemClock),
+    new SourcesFile({ ...options, directory: environment.host.dataDirOption }, s3FilesFromEnv(process.env), systemClock),
   );
   const voters = (): number | undefined =>
     precedesRecovery(lineage, node.membership) ? undefined : node.members().filter(hasVote).length;
   const expectedVoters = stack.use(
-    new ExpectedVoters({ ...lineage, directory: environment.host.givenDir }, { clock: systemClock, voters }),
+    new ExpectedVoters({ ...lineage, directory: environment.host.dataDirOption }, { clock: systemClock, voters }),
   );
   const metrics = new MetricRegistry();
   const waits = waitHistograms();
@@ -248,17 +248,17 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
     counts: () => node.counts,
     standbys: () => node.standbys,
     witness: () => node.witness.status,
-    keptWrites: () => quarantined.writes,
+    quarantinedWrites: () => quarantined.writes,
     recovery: () => ({
       command: rivalMonitor.quorumLoss && recoveryCommand(rivalMonitor.quorumLoss),
       split: rivalMonitor.otherCluster?.split,
-      missingVoters: expectedVoters.lacking === undefined ? 0 : expectedVoters.lacking - (voters() ?? 1),
+      missingVoters: expectedVoters.unmetVoterCount === undefined ? 0 : expectedVoters.unmetVoterCount - (voters() ?? 1),
     }),
-    roundTrips: peerProber,
+    peerProber,
     waits,
     disk,
   });
-  const quarantined = new KeptDirectories(
+  const quarantined = new QuarantinedDirectories(
     [...listQuarantined(options.dataDir), ...(environment.quarantined ?? [])],
     systemClock,
   );
@@ -284,7 +284,7 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
       process: describeProcess(connections.transport),
       credentials: credentialExpiries(),
       otherCluster: rivalMonitor.otherCluster,
-      dataDir: environment.host.givenDir,
+      dataDir: environment.host.dataDirOption,
       peerUrls: options.peerUrls,
       vacated: rivalMonitor.surroundings.vacated?.map(({ url }) => url),
       lastEntry: node.raftStatus.last,
@@ -292,14 +292,14 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
       restoredRevision: lineage.origin?.revision,
       awaitedMembers: awaitedMembers(),
       silentMs: timeline.unresponsiveMs,
-      unreached: peerProber.unreached,
+      unreached: peerProber.unreachableIds,
       roundTripsMs: peerProber.timesMs,
-      expectedVoters: expectedVoters.lacking,
+      expectedVoters: expectedVoters.unmetVoterCount,
       ...(quarantined.writes.length > 0 && { keptWrites: quarantined.writes }),
     }),
     backupsReported: (json) => sources.recordAgentReport(json),
     backupMemory: (query) =>
-      JSON.stringify({ starts, targets: sources.targetsAfter(query) } satisfies MemberMemory),
+      JSON.stringify({ starts, targets: sources.recordAndListTargets(query) } satisfies MemberBackupMemory),
     timeline,
     historyAges,
     liveBytes: () => Math.max(0, meters.count("liveBytes")),
@@ -309,8 +309,8 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
   void rivalMonitor.run();
   if (lineage.ancestors[0] !== undefined && !isNew) timeline.recovered(lineage.ancestors[0]);
   for (const writes of quarantined.writes) {
-    timeline.kept(writes);
-    logger.warn(`this member keeps ${keptRevisionsText(writes)}, which the cluster lacks`, {
+    timeline.recordQuarantinedWrites(writes);
+    logger.warn(`this member keeps ${revisionRangeText(writes)}, which the cluster lacks`, {
       remedy: remedyText({ kind: "read-kept-writes", path: writes.path }),
     });
   }
@@ -319,15 +319,15 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
     return writeStopMarker(options.dataDir);
   });
   stack.use(new Ballast(options, { clock: systemClock, logger })).start();
-  const threads = stack.use(new ThreadWatch(data.pulses, systemClock));
+  const threads = stack.use(new ThreadWatchdog(data.pulses, systemClock));
   return runningNode(node, options, {
     ...connections,
     threads,
     metrics,
     logger,
-    life: rivalMonitor,
+    rivalMonitor,
     timeline,
-    roundTrips: peerProber,
+    peerProber,
     owned: stack.move(),
   });
 }
@@ -375,7 +375,7 @@ function statusFromDisk(
     lastIndex: lastLogPosition(start).at.index,
     appliedIndex: position.index as LogIndex,
     leader: undefined,
-    members: membership.founded ? listMembers(membership) : initialMembers,
+    members: membership.isBootstrapped ? listMembers(membership) : initialMembers,
   };
 }
 
@@ -387,7 +387,7 @@ function openTimeline(
 ): Required<Pick<RaftNodeDependencies, "historyAges" | "timeline">> {
   const { identity, incarnation } = data.start;
   const file = stack.use(new TimelineFile({ ...options, ...identity }, systemClock));
-  const store: TimelineStore = new TimelineStore(incarnation, (isNew) => file.changed(() => store, isNew));
+  const store: TimelineStore = new TimelineStore(incarnation, (isNew) => file.scheduleSave(() => store, isNew));
   store.add(file.read(data.position.revision));
   return {
     historyAges: revisionAges(store.spans, Date.now()),
@@ -404,14 +404,14 @@ function runningNode(
   dependencies: Connections & {
     readonly metrics: MetricRegistry;
     readonly logger: Logger;
-    readonly threads: ThreadWatch;
-    readonly life: RivalClusterMonitor;
+    readonly threads: ThreadWatchdog;
+    readonly rivalMonitor: RivalClusterMonitor;
     readonly timeline: Timeline;
-    readonly roundTrips: RoundTrips;
+    readonly peerProber: RoundTripProber;
     readonly owned: AsyncDisposableStack;
   },
 ): RunningNode {
-  const { transport, subjects, metrics, logger, owned, threads, life: rivalMonitor, timeline } = dependencies;
+  const { transport, subjects, metrics, logger, owned, threads, rivalMonitor, timeline } = dependencies;
   const disk = new DiskProbe(join(options.dataDir, LOG_DIRECTORY), systemClock);
   const { memberId, clusterId, lineage, dataDir } = options;
   const clusterIdentity = { clusterId, mark: lineage?.mark };
@@ -419,7 +419,7 @@ function runningNode(
     const isLeader = (): boolean => node.status().leader === memberId;
     const isOnlyVoter = node.status().members.filter(hasVote).length <= 1;
     const hasLed = isLeader() && !isOnlyVoter;
-    await node.prepareStop(handOverMs(options));
+    await node.prepareStop(leadershipTransferMs(options));
     if (hasLed && isLeader()) logger.warn("nobody has taken the leadership over in time");
     else if (hasLed) logger.info("handed the leadership over", { term: node.status().term });
     await owned.disposeAsync();
@@ -442,18 +442,18 @@ function runningNode(
       name: "disk",
       run: (verdict) => (threads.stalled === undefined ? disk.check(verdict) : verdict(threads.stalled)),
     },
-    threadCheck: instantCheck("threads", () => threads.stuck),
-    isLeaderFar: () => node.isLeaderFar,
+    threadCheck: synchronousCheck("threads", () => threads.stuck),
+    isLeaderAtOtherSite: () => node.isLeaderAtOtherSite,
     keepHistoryFrom: (revision) => node.keepHistoryFrom(revision),
     setReportProvider: (create) => node.setReportProvider(create),
     isBusy: () => threads.isBusy,
     status: () => node.status(),
     metrics: () => metrics.text(),
-    leaders: () => node.counts.leaders,
+    leaders: () => node.counts.leaderChanges,
     stop,
     requestFromLeader: (request, withinMs) =>
       awaitVerdict(request, { transport, subjects, clock: systemClock, logger, clusterIdentity }, withinMs),
-    unreached: () => dependencies.roundTrips.unreached,
+    unreachableIds: () => dependencies.peerProber.unreachableIds,
     probe: (member, settled) => node.probe(member, PROBE_TIMING.responseTimeoutMs, settled),
     otherCluster: () => rivalMonitor.otherCluster,
     mayBeClone: () => rivalMonitor.mayBeClone,
@@ -462,7 +462,7 @@ function runningNode(
       node.stop();
       // Healing moves the data, and then reports their new path.
       if (hasOwnWrites && !options.autoHeal)
-        timeline.kept({
+        timeline.recordQuarantinedWrites({
           path: `${dataDir} (until a healing quarantines it)`,
           toRevision: node.status().revision,
         });
@@ -470,7 +470,7 @@ function runningNode(
     },
     isOnlyCopy: () => node.isOnlyCopy,
     leaveAfterCorruption: async (why) => {
-      await node.leaveAfterCorruption(why, handOverMs(options));
+      await node.leaveAfterCorruption(why, leadershipTransferMs(options));
       await transport.flush();
     },
   };
@@ -502,7 +502,7 @@ function createNode(
     clock: systemClock,
     wallClock: Date.now,
     scheduler: systemScheduler,
-    raftScheduler: promptScheduler,
+    raftScheduler: nextTickScheduler,
     prng: electionPrng(options.memberId, data.bootNonce),
     logger,
     tracer,
@@ -535,7 +535,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
     tickMs,
     applyBacklogMax: options.applyBacklogMax,
     readsMax: options.readsMax,
-    leases: { advised: budget.leases, max: fatalBudget().leases },
+    leases: { advised: budget.leases, max: hardLimitBudget().leases },
     quota: { quotaBytes: options.quotaBytes, alarmClearing: options.alarmClear },
     integrity: {
       corruptCheckMs: options.corruptCheckMs,
@@ -551,7 +551,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
     lineage: options.lineage,
     healing: {
       spareAfterMs: parseDurationMs(options.autoHealAfter)!,
-      perHourMax: options.autoHealLimit,
+      replacementsPerHourMax: options.autoHealLimit,
       initialMembers: [...(readRecord(options.dataDir).agreement?.directories.keys() ?? [])],
     },
     publishBytesMax: RAFT_DEFAULTS.appendBytesMax,
@@ -560,7 +560,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
     snapshotWindowChunks: SNAPSHOT_WINDOW_CHUNKS,
     self: describeSelf(options),
     members: options.initialCluster.map(
-      ({ name, id, peerUrls = shownPeerUrls({ ...options, peerUrls: [] }) }) => ({
+      ({ name, id, peerUrls = peerUrlsForMemberList({ ...options, peerUrls: [] }) }) => ({
         name,
         id,
         peerUrls,
@@ -580,5 +580,5 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
 
 function describeSelf(options: NodeOptions): NodeMember {
   const { memberId, name, clientUrls } = options;
-  return { id: memberId, name, clientUrls, peerUrls: shownPeerUrls(options), role: "voter" };
+  return { id: memberId, name, clientUrls, peerUrls: peerUrlsForMemberList(options), role: "voter" };
 }

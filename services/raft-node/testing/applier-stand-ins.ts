@@ -1,10 +1,10 @@
-import type { ApplyCrashes } from "../src/apply/apply-crashes";
+import type { ApplyCrashDetector } from "../src/apply/apply-crashes";
 import type { HoldMarker, HoldMarkerStore } from "../src/apply/hold-mark";
 
-export const NO_CRASHES: ApplyCrashes = {
-  isCareful: false,
+export const NO_CRASHES: ApplyCrashDetector = {
+  isSingleStepping: false,
   crashesProcess: () => false,
-  survived: () => undefined,
+  recordSurvival: () => undefined,
 };
 
 export class MemoryHoldMarkerStore implements HoldMarkerStore {

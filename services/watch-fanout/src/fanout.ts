@@ -1,11 +1,11 @@
-import { type Clock, EMPTY_BYTES, Mailbox, type Scheduler, type Timer, everyBeat } from "@quorate/base";
+import { type Clock, EMPTY_BYTES, Mailbox, type Scheduler, type Timer, setAlignedInterval } from "@quorate/base";
 import { FairScheduler } from "@quorate/fair";
 import type { NamedWatchers } from "@quorate/inspection";
 import { NO_PRESSURE, type ClientMemory, type MemoryPressure } from "@quorate/memory";
 import type { Revision } from "@quorate/mvcc";
 import { logRequestBug } from "@quorate/service";
 import {
-  contained,
+  guardTelemetry,
   QUORATE_VERSION,
   traceContextOf,
   type Logger,
@@ -32,7 +32,7 @@ import { isServiceInbox, type Subjects } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
 import {
   ANONYMOUS_INBOX,
-  BATCH_SIZE,
+  BATCH_ENTRIES_FACTOR,
   decodeWatchControl,
   decodeWatchOpen,
   hasMoreEntries,
@@ -83,7 +83,7 @@ export interface FanoutOptions extends Pick<SubscriberStreamsOptions, "lineageMa
   readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
-export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "nearMember"> {
+export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "preferredLocalMember"> {
   /** The member in this process. Default: the fan-out is a separate service. */
   readonly home?: HomeMember | undefined;
   /** The connection to subscribers. */
@@ -102,12 +102,12 @@ export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "near
   /** Limits the memory of watchers. Default: no limit. */
   readonly clientMemory?: ClientMemory | undefined;
   /** Returns this fan-out's status report as JSON, for overviews. */
-  readonly describe?: (streams: number, natsWatchers: readonly NamedWatchers[]) => string;
+  readonly buildStatusReport?: (streams: number, natsWatchers: readonly NamedWatchers[]) => string;
 }
 
 const QUEUE_GROUP = SERVICE_QUEUE.fanout;
 /** The most commands in one request. It is high because a stream that is reopened sends a command for each of its watchers. */
-const COMMANDS_MAX = BATCH_SIZE * LIST_ENTRIES_MAX;
+const COMMANDS_MAX = BATCH_ENTRIES_FACTOR * LIST_ENTRIES_MAX;
 /** The memory of a decoded command, which may be as small as four bytes on the wire. */
 const COMMAND_COST = 48;
 const DELIVERIES_MAX = 256;
@@ -189,8 +189,8 @@ export class Fanout {
         sendHeartbeat: (heartbeat) => this.#sendHeartbeat(heartbeat),
         tell: (message) => this.#mailbox.tell(message),
         turnDone: () => {
-          this.#follower.want(this.#actor.hasWatchers, this.#actor.wantsPrevious);
-          this.#keepHistoryFrom(this.#actor.neededFrom());
+          this.#follower.setDemand(this.#actor.hasWatchers, this.#actor.wantsPrevious);
+          this.#keepHistoryFrom(this.#actor.retainFromRevision());
           this.#history.readNext();
           this.#revisionReader.readNext();
         },
@@ -208,14 +208,14 @@ export class Fanout {
       logger,
       fanout: this.#mailbox,
       homeMember,
-      nearMember: dependencies.nearMember,
+      preferredLocalMember: dependencies.preferredLocalMember,
       statusReport: () =>
-        contained(
+        guardTelemetry(
           "metrics",
           () =>
-            dependencies.describe && {
+            dependencies.buildStatusReport && {
               sender: options.source.toString(16),
-              json: dependencies.describe(this.streamCount, this.#actor.watchersByService()),
+              json: dependencies.buildStatusReport(this.streamCount, this.#actor.watchersByService()),
             },
         ),
     });
@@ -226,7 +226,7 @@ export class Fanout {
       follower: this.#follower,
       homeMember,
       fanout: this.#mailbox,
-      wanted: () => this.#actor.nextHistoryQuery(),
+      nextQuery: () => this.#actor.nextHistoryQuery(),
       trace: () => this.#actor.historyTrace,
     });
     this.#revisionReader = new RevisionReader({
@@ -236,7 +236,7 @@ export class Fanout {
       leader: () => this.#follower.leader,
       followed: () => this.#follower.followed,
       fanout: this.#mailbox,
-      wanted: () => this.#actor.question,
+      nextQuery: () => this.#actor.nextRevisionQuery,
     });
     this.#json = new JsonRequests(transport, this.#enqueueFairly, () => ({
       subjects,
@@ -257,13 +257,13 @@ export class Fanout {
   }
 
   /** Whether events of the cluster arrive here. */
-  get isFed(): boolean {
-    return this.#follower.isFed;
+  get isReceivingFeed(): boolean {
+    return this.#follower.isReceivingFeed;
   }
 
   /** Whether its members have known no leader for some seconds. The cluster may then have events that don't arrive here. */
   get isCutOff(): boolean {
-    return this.#actor.isStarved;
+    return this.#actor.isCutOffWithoutLeader;
   }
 
   /** Resolves once applications can discover it. It serves gateways at once. */
@@ -285,10 +285,10 @@ export class Fanout {
     // Fan-outs that publish no event subjects don't answer here. The permissions for watches contain the subject.
     if (this.options.eventSubjects)
       this.#subscriptions.push(
-        transport.subscribe(subjects.api("watch", "stream.events"), this.#json.tellStatus),
+        transport.subscribe(subjects.api("watch", "stream.events"), this.#json.respondWithStatus),
       );
     this.#quotas.start();
-    this.#ticker = everyBeat(clock, TICK_MS, () => this.#mailbox.tell({ kind: "tick" }));
+    this.#ticker = setAlignedInterval(clock, TICK_MS, () => this.#mailbox.tell({ kind: "tick" }));
     this.#service = await transport.serve({
       name: SERVICE_NAME.fanout,
       version: QUORATE_VERSION,
@@ -325,7 +325,7 @@ export class Fanout {
   #instanceOptions(subject: string): InstanceOptions {
     return {
       subjects: [subject],
-      state: () => (this.isFed && !this.isCutOff ? "spread" : "unready"),
+      state: () => (this.isReceivingFeed && !this.isCutOff ? "spread" : "unready"),
     };
   }
 
@@ -353,7 +353,7 @@ export class Fanout {
 
   /** Flushes the connection, and reports the result to the actor. A successful flush proves that the broker has received everything published before it. */
   #flush(): void {
-    const report = (isConfirmed: boolean): void => this.#mailbox.tell({ kind: "flushed", arrived: isConfirmed });
+    const report = (isConfirmed: boolean): void => this.#mailbox.tell({ kind: "flushed", isConfirmed });
     this.dependencies.transport.flush().then(
       () => report(true),
       () => report(false), // the connection is down or broke, so published messages may be lost

@@ -8,7 +8,7 @@ import {
   matching,
   oneOf,
   PROBE_OPTIONS,
-  processName,
+  processNameOption,
   SERVICE_OPTIONS,
 } from "@quorate/options";
 import { EVENT_PREFIX, EVENT_PREFIX_FORM } from "@quorate/protocol";
@@ -49,7 +49,7 @@ export const parseFanoutOptions = defineOptions({
   description: "Delivers the changes of a Quorate cluster to those who watch them.",
   version: QUORATE_VERSION,
   options: {
-    name: processName("watch-fanout"),
+    name: processNameOption("watch-fanout"),
     ...SERVICE_OPTIONS,
     ...PROBE_OPTIONS,
     ...FANOUT_SETTINGS,

@@ -23,7 +23,7 @@ export interface Application {
 }
 
 /** A node's response to a query for the users and roles. */
-export interface ToldUsers {
+export interface UsersResponse {
   readonly users: Uint8Array;
   /** True if the node had applied everything that the cluster had acknowledged. */
   readonly isCurrent: boolean;
@@ -64,7 +64,7 @@ export class WatchPermissions {
   constructor(private readonly tokens: TokenProvider) {}
 
   /** Whether applications need a token. The followed node may lag behind the leader, so both count. */
-  get areNeeded(): boolean {
+  get isAuthRequired(): boolean {
     return this.#isEnabledAtNode || this.#access.state.isEnabled;
   }
 
@@ -74,12 +74,12 @@ export class WatchPermissions {
   }
 
   /** True if a linearizable read should confirm that the known users and roles are still right. */
-  get areDoubted(): boolean {
+  get needConfirmation(): boolean {
     return this.#needsConfirmation;
   }
 
   get hasUsers(): boolean {
-    return this.areNeeded || this.#access.state.users.size > 0;
+    return this.isAuthRequired || this.#access.state.users.size > 0;
   }
 
   /** The version of the users and roles that gateways must know before they pass on events. */
@@ -93,7 +93,7 @@ export class WatchPermissions {
   }
 
   /** Called with each position of the followed node. */
-  follow({ isAuthEnabled, authVersion }: FeedPosition): void {
+  onPosition({ isAuthEnabled, authVersion }: FeedPosition): void {
     this.#isEnabledAtNode = isAuthEnabled;
     this.#versionAtNode = authVersion;
     // A node with an older version lags, or was restored from a backup.
@@ -101,7 +101,7 @@ export class WatchPermissions {
   }
 
   /** Updates the users and roles from a node's response, and returns whether they have changed. */
-  learn({ users, isCurrent }: ToldUsers): boolean {
+  update({ users, isCurrent }: UsersResponse): boolean {
     this.#needsConfirmation = false;
     if (this.#encodedState !== undefined && equalBytes(users, this.#encodedState)) return false;
     const state = decodeAuth(users);
@@ -138,7 +138,7 @@ export class WatchPermissions {
   }
 
   userOf(application: Application): string | undefined {
-    return this.#rightsOf(application).userUnder(this.#access);
+    return this.#rightsOf(application).currentUser(this.#access);
   }
 
   #rightsOf(application: Application): WatchRights {

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { systemClock, systemScheduler } from "@quorate/base";
 import { watchCredentials } from "@quorate/credentials";
-import { brokerCheck, instantCheck, PageServer, pageServerOptions, StopNotice } from "@quorate/http-server";
+import { brokerCheck, synchronousCheck, ProbeServer, probeServerOptions, ShutdownState } from "@quorate/http-server";
 import type { StatusReports } from "@quorate/inspection";
 import type { ClusterIdentity } from "@quorate/lineage";
 import { memoryBudget, processMemory } from "@quorate/memory";
@@ -16,7 +16,7 @@ import { Subjects } from "@quorate/wire";
 import { Fanout, type FanoutDependencies } from "./fanout";
 import type { FanoutProcessOptions } from "./options";
 
-export interface FanoutEnvironment extends Pick<FanoutDependencies, "nearMember" | "home"> {
+export interface FanoutEnvironment extends Pick<FanoutDependencies, "preferredLocalMember" | "home"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** The direct link, which carries some of the messages without the broker. */
@@ -55,16 +55,16 @@ export async function startFanout(
 ): Promise<RunningFanout> {
   const { logger, tracer, clusterIdentity, binding } = environment;
   await using stack = new AsyncDisposableStack();
-  const stopNotice = new StopNotice();
+  const stopNotice = new ShutdownState();
   const started: { fanout?: Fanout; transport?: Transport } = {};
   // The health endpoints start first, so that a supervisor sees that the process is starting.
   stack.use(
-    await PageServer.listen(pageServerOptions(options), {
+    await ProbeServer.listen(probeServerOptions(options), {
       logger,
       ready: [
         brokerCheck(() => started.transport?.status ?? "disconnected"),
-        instantCheck("feed", () => (started.fanout?.isFed === true ? undefined : "no node sends its feed")),
-        instantCheck("leader", () =>
+        synchronousCheck("feed", () => (started.fanout?.isReceivingFeed === true ? undefined : "no node sends its feed")),
+        synchronousCheck("leader", () =>
           started.fanout?.isCutOff === true ? "it reaches no member that knows a leader" : undefined,
         ),
         stopNotice.check,
@@ -101,7 +101,7 @@ export async function startFanout(
     {
       transport,
       feedTransport,
-      nearMember: environment.nearMember,
+      preferredLocalMember: environment.preferredLocalMember,
       home: environment.home,
       subjects,
       clock: systemClock,
@@ -111,7 +111,7 @@ export async function startFanout(
       tokens,
       memory: processMemory(),
       clientMemory: processMemory()?.clients,
-      describe: (streams, natsWatchers) =>
+      buildStatusReport: (streams, natsWatchers) =>
         JSON.stringify({
           name: options.name,
           streams,
@@ -134,7 +134,7 @@ export async function startFanout(
   return {
     source,
     stop: () => {
-      stopNotice.give();
+      stopNotice.beginShutdown();
       return owned.disposeAsync();
     },
   };

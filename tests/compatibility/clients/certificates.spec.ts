@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { testCertificate, testKey } from "@quorate/testing";
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { findProgram } from "../../harness/etcd-server";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
@@ -38,7 +38,7 @@ const has = (isThere: boolean): typeof it => (isThere ? it : it.skip);
 
   afterAll(() => members?.[Symbol.asyncDispose]());
 
-  function etcdctl(name: "client" | "revoked", url: string, ...args: readonly string[]): Promise<Finished> {
+  function etcdctl(name: "client" | "revoked", url: string, ...args: readonly string[]): Promise<ProcessResult> {
     const identity = ["--cacert", AUTHORITY, "--cert", testCertificate(name), "--key", testKey(name)];
     return run("etcdctl", [`--endpoints=${url}`, "--command-timeout=3s", ...identity, ...args], {
       environment: { ETCDCTL_API: "3" },

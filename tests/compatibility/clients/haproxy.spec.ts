@@ -5,7 +5,7 @@ import { EtcdClient } from "../../harness/etcd-client";
 import { findProgram } from "../../harness/etcd-server";
 import { EtcdWatch } from "../../harness/etcd-watch";
 import { eventually } from "../../harness/eventually";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { temporaryDirectory } from "../../harness/temporary-directory";
@@ -50,7 +50,7 @@ ${gateways.map((address, at) => `  server g${at} ${address} proto h2 check check
         ["gateway1", "gateway2"].map((name) => cluster.address(name)),
       ),
     );
-    const proxy = new KeptProcess({
+    const proxy = new ManagedProcess({
       command: [PROGRAM, "-f", path],
       logPath: join(directory.path, "log"),
     });
@@ -73,7 +73,7 @@ ${gateways.map((address, at) => `  server g${at} ${address} proto h2 check check
       const { kvs } = await client.range(all);
       expect(kvs).toHaveLength(keys.length + 5);
 
-      await cluster.tell("kill", "gateway2");
+      await cluster.control("kill", "gateway2");
       await eventually("the other gateway to get all calls", { withinMs }, async () => {
         const responses = await Promise.allSettled(keys.slice(0, 20).map((key) => put(key)));
         return responses.every(({ status }) => status === "fulfilled");

@@ -72,8 +72,8 @@ describe("the npm package etcd3", () => {
     await client.put("watched/a").value("1");
     await client.delete().key("watched/a");
     await eventually("both events", { withinMs: 10_000 }, () => seen.length === 2);
-    await cluster.tell("kill", "gateway1");
-    await cluster.tell("start", "gateway1");
+    await cluster.control("kill", "gateway1");
+    await cluster.control("start", "gateway1");
     await eventually("the client to write again", { withinMs: 30_000 }, async () => {
       await client.put("watched/b").value("2");
       return true;

@@ -4,7 +4,7 @@ import { EtcdClient } from "../../harness/etcd-client";
 import { findProgram } from "../../harness/etcd-server";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { temporaryDirectory } from "../../harness/temporary-directory";
@@ -29,7 +29,7 @@ if (!isInstalled) console.warn(`Skipped: ${PROGRAM} is not installed.`);
     await put("routers/first/service", "shop");
     await put("routers/first/rule", "PathPrefix(`/first`)");
 
-    const proxy = new KeptProcess({
+    const proxy = new ManagedProcess({
       command: [
         ...[PROGRAM, `--providers.etcd.endpoints=${cluster.address()}`, "--providers.etcd.rootkey=traefik"],
         ...["--api.insecure=true", `--entrypoints.web.address=127.0.0.1:${web}`],
@@ -49,7 +49,7 @@ if (!isInstalled) console.warn(`Skipped: ${PROGRAM} is not installed.`);
         });
       await untilRoutes("first");
       for (const name of cluster.members) {
-        await cluster.tell("kill", name);
+        await cluster.control("kill", name);
         await cluster.untilWritable(withinMs);
         await put("routers/second/service", "shop");
         await put("routers/second/rule", `PathPrefix(\`/${name}\`)`);
@@ -59,7 +59,7 @@ if (!isInstalled) console.warn(`Skipped: ${PROGRAM} is not installed.`);
           rangeEnd: Buffer.from("traefik/http/routers/second0"),
         });
         await untilRoutes("first");
-        await cluster.tell("start", name);
+        await cluster.control("start", name);
       }
     } finally {
       await proxy.kill();

@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import dns from "node:dns";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { PageServer, pageServerOptions } from "@quorate/http-server";
+import { ProbeServer, probeServerOptions } from "@quorate/http-server";
 import { SILENT_LOGGER } from "@quorate/telemetry";
 
 import { checkCertificate } from "../../../services/member/src/check/certificates";
@@ -40,7 +40,7 @@ whereEtcdIsInstalled("certificates", () => {
   let directory: TemporaryDirectory;
   let cluster: MemberCluster;
   let etcd: ChildProcess;
-  let pages: PageServer;
+  let pages: ProbeServer;
   let ours: Listeners;
   let listeners: Listeners;
   let filesWritten = 0;
@@ -53,14 +53,14 @@ whereEtcdIsInstalled("certificates", () => {
     return { cert: at("cert"), key: at("key"), ca: at("ca"), crl: join(directory.path, "crl") };
   }
 
-  function servePages({ cert, key, ca, crl }: ClientPaths): Promise<PageServer> {
-    const options = pageServerOptions({
+  function servePages({ cert, key, ca, crl }: ClientPaths): Promise<ProbeServer> {
+    const options = probeServerOptions({
       ...{ certFile: cert, keyFile: key, trustedCaFile: ca, clientCrlFile: crl, clientCertAuth: true },
       ...{ clientCertAllowedHostname: [HOST], listenMetricsUrls: ["https://127.0.0.1:0"] },
       tlsMinVersion: "TLS1.2",
       tlsMaxVersion: "TLS1.3",
     });
-    return PageServer.listen(options, { ready: [], logger: SILENT_LOGGER });
+    return ProbeServer.listen(options, { ready: [], logger: SILENT_LOGGER });
   }
 
   async function verdicts<Name extends string>(

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient } from "../../harness/etcd-client";
 import { EtcdServer, etcdProgram } from "../../harness/etcd-server";
 import { QuorateCluster } from "../../harness/quorate-cluster";
@@ -32,7 +32,7 @@ for (const [name, start] of Object.entries(SERVERS)) {
     let address: string;
     let client: EtcdClient;
 
-    const quorate = (line: string): Promise<Finished> =>
+    const quorate = (line: string): Promise<ProcessResult> =>
       run(nodeExecutable, [serviceMain("quorate"), ...line.split(" "), "--endpoints", address], {
         timeoutMs: WITHIN_MS,
       });

@@ -26,12 +26,12 @@ export function simulatedSubject(seed: number): Subject {
   });
   let elected: Promise<void> | undefined;
   return async (request) => {
-    await (elected ??= cluster.pass(ELECTION_MS));
+    await (elected ??= cluster.advance(ELECTION_MS));
     let response: Outcome | undefined;
     ask(cluster, request, (outcome) => (response = outcomeOf(request, outcome)));
     for (let waited = 0; response === undefined; waited += 50) {
       invariant(waited < RESPONSE_TIMEOUT_MS_MAX, "every request is answered");
-      await cluster.pass(50);
+      await cluster.advance(50);
     }
     return response;
   };

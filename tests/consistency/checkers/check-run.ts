@@ -10,7 +10,7 @@ import {
 import { checkListAppend } from "./list-append/check-list-append";
 import type { RecordedRun } from "./recorded-run";
 import { checkRevisions, checkRevisionsWithoutLog } from "./revision-replay";
-import { HistoryViolation, NotCheckedError, printed, violated } from "./violation";
+import { HistoryViolation, NotCheckedError, toReadableJson, reportViolation } from "./violation";
 import { checkWatches } from "./watches";
 
 /** The result of one checker: the guarantee was kept, was broken, or could not be checked. "not checked" doesn't mean success. */
@@ -57,8 +57,8 @@ export function checkLogsAgree(logs: readonly (readonly Change[])[]): void {
   for (const other of others) {
     const common = Math.min(first!.length, other.length);
     for (let index = 0; index < common; index += 1) {
-      if (printed(changeFields(first![index]!)) !== printed(changeFields(other[index]!)))
-        violated("two members have different histories", { at: index, one: first![index], other: other[index] });
+      if (toReadableJson(changeFields(first![index]!)) !== toReadableJson(changeFields(other[index]!)))
+        reportViolation("two members have different histories", { at: index, one: first![index], other: other[index] });
     }
   }
 }
@@ -110,7 +110,7 @@ function checkRunDurability(run: RecordedRun): void {
 function runChecker(checker: string, check: () => unknown): Verdict {
   try {
     const statistics = check();
-    return { checker, kind: "kept", text: statistics === undefined ? "" : printed(statistics) };
+    return { checker, kind: "kept", text: statistics === undefined ? "" : toReadableJson(statistics) };
   } catch (error) {
     if (error instanceof HistoryViolation) return { checker, kind: "broken", text: error.message };
     if (error instanceof NotCheckedError) return { checker, kind: "not checked", text: error.message };

@@ -1,8 +1,8 @@
 import { randomPick, type Prng } from "@quorate/base";
 
 import { isOk, type OkOperation, type Operation, type StepResult, type Version } from "./history";
-import { parseList, listText } from "./list-append/list-transactions";
-import { withResult, replaced, type RandomHistory } from "./random-history";
+import { parseList, formatList } from "./list-append/list-transactions";
+import { withResult, replaceOperation, type RandomHistory } from "./random-history";
 
 /** Adds an anomaly to a history, one that no correct store can produce. Returns `undefined` if the history has no suitable operation. */
 export type Corruption = (prng: Prng, history: RandomHistory) => readonly Operation[] | undefined;
@@ -21,7 +21,7 @@ export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
     );
     if (read === undefined) return undefined;
     const kvs = [{ ...versionReadBy(read)!, value: "phantom" }];
-    return replaced(operations, read, withResult(read, { kind: "range", kvs }));
+    return replaceOperation(operations, read, withResult(read, { kind: "range", kvs }));
   },
 
   "a read of a value that was overwritten before its call": (prng, { operations }) => {
@@ -37,20 +37,20 @@ export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
     const { key, value } = chosen.write.request;
     const { revision } = chosen.write.outcome;
     const old: Version = { key, value, createRevision: revision, modRevision: revision, version: 1 };
-    return replaced(operations, chosen.read, withResult(chosen.read, { kind: "range", kvs: [old] }, revision));
+    return replaceOperation(operations, chosen.read, withResult(chosen.read, { kind: "range", kvs: [old] }, revision));
   },
 
   "a refused write that was read": (prng, { operations }) => {
     const pair = pick(prng, observedPuts(operations));
     if (pair === undefined) return undefined;
-    return replaced(operations, pair.write, { outcome: { kind: "refused", code: "no-space" } });
+    return replaceOperation(operations, pair.write, { outcome: { kind: "refused", code: "no-space" } });
   },
 
   "a write that was called after it was read": (prng, { operations }) => {
     const pair = pick(prng, observedPuts(operations));
     if (pair === undefined) return undefined;
     const calledAt = pair.read.returnedAt + 1;
-    return replaced(operations, pair.write, { calledAt, returnedAt: calledAt + 1 });
+    return replaceOperation(operations, pair.write, { calledAt, returnedAt: calledAt + 1 });
   },
 
   "a read without a result, although the key was never deleted": (prng, { operations }) => {
@@ -62,7 +62,7 @@ export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
         ),
     );
     const read = pick(prng, candidates);
-    return read && replaced(operations, read, withResult(read, { kind: "range", kvs: [] }));
+    return read && replaceOperation(operations, read, withResult(read, { kind: "range", kvs: [] }));
   },
 };
 
@@ -70,7 +70,7 @@ export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
 export const REVISION_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
   "a write with the revision of another one": (prng, { operations }) => {
     const write = pick(prng, puts(operations));
-    return write && replaced(operations, write, withResult(write, { kind: "put" }, write.outcome.revision + 1));
+    return write && replaceOperation(operations, write, withResult(write, { kind: "put" }, write.outcome.revision + 1));
   },
   "a version with a wrong count": (prng, { operations }) => {
     const read = pick(
@@ -79,7 +79,7 @@ export const REVISION_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
     );
     if (read === undefined) return undefined;
     const stored = versionReadBy(read)!;
-    return replaced(
+    return replaceOperation(
       operations,
       read,
       withResult(read, { kind: "range", kvs: [{ ...stored, version: stored.version + 1 }] }),
@@ -89,7 +89,7 @@ export const REVISION_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
     const deletes = operations.filter(isOk).filter(({ request }) => request.kind === "delete");
     const deletion = pick(prng, deletes);
     if (deletion?.outcome.result.kind !== "delete") return undefined;
-    return replaced(
+    return replaceOperation(
       operations,
       deletion,
       withResult(deletion, { kind: "delete", deleted: 1 - deletion.outcome.result.deleted }),
@@ -102,7 +102,7 @@ export const REVISION_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
     );
     if (failedTxn === undefined || failedTxn.request.kind !== "txn") return undefined;
     const results = failedTxn.request.success.map((): StepResult => ({ kind: "put" }));
-    return replaced(operations, failedTxn, withResult(failedTxn, { kind: "txn", succeeded: true, results }));
+    return replaceOperation(operations, failedTxn, withResult(failedTxn, { kind: "txn", succeeded: true, results }));
   },
 };
 
@@ -137,7 +137,7 @@ export const LIST_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
       prng,
       observedAppends.filter(({ outcome }) => !(outcome.kind === "ok" && isFailedTxn(outcome.result))),
     );
-    return append && replaced(operations, append, { outcome: { kind: "refused", code: "no-space" } });
+    return append && replaceOperation(operations, append, { outcome: { kind: "refused", code: "no-space" } });
   },
 };
 
@@ -154,7 +154,7 @@ function corruptListRead(
       const stored = step.kind === "range" ? step.kvs[0] : undefined;
       const elements = stored === undefined ? undefined : change(read, parseList(stored.value));
       if (stored === undefined || elements === undefined) return [];
-      const kvs = elements.length === 0 ? [] : [{ ...stored, value: listText(elements) }];
+      const kvs = elements.length === 0 ? [] : [{ ...stored, value: formatList(elements) }];
       const results = result.results.map((old, index): StepResult =>
         index === stepIndex ? { kind: "range", kvs } : old,
       );
@@ -162,7 +162,7 @@ function corruptListRead(
     });
   });
   const chosen = pick(prng, candidates);
-  return chosen && replaced(operations, chosen.read, withResult(chosen.read, chosen.result));
+  return chosen && replaceOperation(operations, chosen.read, withResult(chosen.read, chosen.result));
 }
 
 function gets(operations: readonly Operation[]): Get[] {

@@ -1,5 +1,5 @@
 import type { Operation, Version } from "./history";
-import { checkDurable, checkHashes, checkRevisionsNeverFall } from "./durability";
+import { checkDurable, checkHashes, checkMonotonicRevisions } from "./durability";
 import { put, refused, remove, swap, unknown, version } from "./operation-builders";
 
 const write = put(1, [0, 1], "a", "1", 2);
@@ -63,11 +63,11 @@ describe("checkHashes", () => {
 describe("checkRevisionsNeverFall", () => {
   it("allows that a member is behind others, but not that it goes back", () => {
     const first = { client: 1, member: "n1", revision: 5 };
-    checkRevisionsNeverFall([
+    checkMonotonicRevisions([
       first,
       { ...first, member: "n2", revision: 4 },
       { ...first, client: 2, revision: 3 },
     ]);
-    expect(() => checkRevisionsNeverFall([first, { ...first, revision: 4 }])).toThrow("lower revision");
+    expect(() => checkMonotonicRevisions([first, { ...first, revision: 4 }])).toThrow("lower revision");
   });
 });

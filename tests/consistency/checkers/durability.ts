@@ -1,5 +1,5 @@
-import { carriedOut, isOk, mayChange, spanContains, stepsOf, type Operation, type Version } from "./history";
-import { printed, violated } from "./violation";
+import { executedSteps, isOk, mayChange, spanContains, stepsOf, type Operation, type Version } from "./history";
+import { toReadableJson, reportViolation } from "./violation";
 
 /**
  * Checks that all acknowledged writes are in the final store, or were replaced by a later write. Needs only the final
@@ -21,7 +21,7 @@ export function checkDurable(
   >();
   for (const by of operations.filter(isOk)) {
     const { revision } = by.outcome;
-    for (const [step] of carriedOut(by)) {
+    for (const [step] of executedSteps(by)) {
       if (step.kind === "put" && revision > (newest.get(step.key)?.revision ?? 0))
         newest.set(step.key, { revision, value: step.value, by });
     }
@@ -39,7 +39,7 @@ export function checkDurable(
     }
   }
   if (lost.length > 0)
-    violated(`${lost.length} acknowledged writes are not in the store`, lost.slice(0, SHOWN_MAX));
+    reportViolation(`${lost.length} acknowledged writes are not in the store`, lost.slice(0, SHOWN_MAX));
 }
 
 /** A member's hash of its data at a revision. */
@@ -61,7 +61,7 @@ export function checkHashes(hashes: readonly MemberHash[]): number {
   let compared = 0;
   for (const group of byRevision.values()) {
     if (new Set(group.map(({ hash }) => hash)).size > 1)
-      violated("members have different data at one revision", group);
+      reportViolation("members have different data at one revision", group);
     compared += new Set(group.map(({ member }) => member)).size - 1;
   }
   return compared;
@@ -81,13 +81,13 @@ export interface SeenRevision {
  * @param observations In the order of the responses to each client.
  * @throws {HistoryViolation}
  */
-export function checkRevisionsNeverFall(observations: readonly SeenRevision[]): void {
+export function checkMonotonicRevisions(observations: readonly SeenRevision[]): void {
   const newest = new Map<string, number>();
   for (const observation of observations) {
-    const pair = printed([observation.client, observation.member]);
+    const pair = toReadableJson([observation.client, observation.member]);
     const before = newest.get(pair) ?? 0;
     if (observation.revision < before)
-      violated("a member answered with a lower revision than before", { ...observation, before });
+      reportViolation("a member answered with a lower revision than before", { ...observation, before });
     newest.set(pair, observation.revision);
   }
 }

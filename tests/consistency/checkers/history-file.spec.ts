@@ -2,7 +2,7 @@ import { run as runProgram } from "../../harness/child-process";
 import { nodeExecutable } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";
 import { checkRun } from "./check-run";
-import { historyLines, HistoryFormatError, keepHistory, parseHistory } from "./history-file";
+import { serializeHistory, HistoryFormatError, saveHistory, parseHistory } from "./history-file";
 import { get, log, put, unknown, version } from "./operation-builders";
 import { EMPTY_RUN, type RecordedRun } from "./recorded-run";
 
@@ -28,16 +28,16 @@ const run: RecordedRun = {
 
 describe("a history file", () => {
   it("contains the same history when it is read again", () => {
-    expect(parseHistory(historyLines(run))).toEqual(run);
-    expect(parseHistory(historyLines(EMPTY_RUN))).toEqual(EMPTY_RUN);
+    expect(parseHistory(serializeHistory(run))).toEqual(run);
+    expect(parseHistory(serializeHistory(EMPTY_RUN))).toEqual(EMPTY_RUN);
   });
 
   it.each([
     ["nothing", ""],
     ["another format", '{"format":"something 1"}\n'],
-    ["a line that breaks off", historyLines(run).slice(0, -10)],
-    ["a line that says nothing", `${historyLines(run)}{"what":1}\n`],
-    ["a change of a log that is not there", `${historyLines(run)}{"log":7,"change":{}}\n`],
+    ["a line that breaks off", serializeHistory(run).slice(0, -10)],
+    ["a line that says nothing", `${serializeHistory(run)}{"what":1}\n`],
+    ["a change of a log that is not there", `${serializeHistory(run)}{"log":7,"change":{}}\n`],
   ])("is refused with %s", (_name, text) => {
     expect(() => parseHistory(text)).toThrow(HistoryFormatError);
   });
@@ -47,7 +47,7 @@ describe("a history file", () => {
     process.env["QUORATE_HISTORIES"] = directory.path;
     try {
       const broken = { ...run, operations: [put(1, [0, 1], "a", "1", 2)], logs: [log("a=2")] };
-      const programs = [keepHistory(run), keepHistory(broken)].map((command) => command.split(" "));
+      const programs = [saveHistory(run), saveHistory(broken)].map((command) => command.split(" "));
       const [good, bad] = await Promise.all(
         programs.map(([, script, path]) =>
           runProgram(nodeExecutable, [script!, path!], { timeoutMs: 20_000 }),

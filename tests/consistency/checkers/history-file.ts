@@ -19,7 +19,7 @@ const LISTS = ["operations", "watches", "leases", "hashes", "appliedAt", "conten
  * Converts a run to JSON lines. The first line describes the run. Each other line is one operation, change, watcher,
  * or other item.
  */
-export function historyLines(run: RecordedRun): string {
+export function serializeHistory(run: RecordedRun): string {
   const { title, prefixes, listPrefix, compactRevision } = run;
   const lines: unknown[] = [
     {
@@ -71,12 +71,12 @@ export function readHistory(path: string): RecordedRun {
  *
  * @returns The command that checks it again.
  */
-export function keepHistory(run: RecordedRun): string {
+export function saveHistory(run: RecordedRun): string {
   const directory = process.env["QUORATE_HISTORIES"] ?? join(tmpdir(), "quorate-histories");
   mkdirSync(directory, { recursive: true });
   const name = `${run.title.replaceAll(/[^a-z0-9]+/gi, "-")}-${randomUUID().slice(0, 8)}.jsonl`;
   const path = join(directory, name);
-  writeFileSync(path, historyLines(run));
+  writeFileSync(path, serializeHistory(run));
   return `node tests/dist/consistency/checkers/check-history.js ${path}`;
 }
 

@@ -1,5 +1,5 @@
 import type { Change } from "./history";
-import { violated } from "./violation";
+import { reportViolation } from "./violation";
 
 /** A lease as its holder has seen it. */
 export interface RecordedLease {
@@ -49,15 +49,15 @@ export function checkLeases(
     const leaseChanges = lease.keys.flatMap((key) => changes.get(key) ?? []);
     const endRevisions = new Set(leaseChanges.filter(({ value }) => value === undefined).map(({ revision }) => revision));
     const survivingKeys = lease.keys.filter((key) => changes.get(key)?.at(-1)?.value !== undefined);
-    if (survivingKeys.length > 0) violated("keys were not deleted with their lease", { ...details, living: survivingKeys });
-    if (endRevisions.size > 1) violated("a lease ended at more than one revision", { ...details, ends: [...endRevisions] });
+    if (survivingKeys.length > 0) reportViolation("keys were not deleted with their lease", { ...details, living: survivingKeys });
+    if (endRevisions.size > 1) reportViolation("a lease ended at more than one revision", { ...details, ends: [...endRevisions] });
     for (const revision of endRevisions) {
       const endedAt = appliedAt(revision);
       if (revokedAt <= endedAt) continue;
       expired += 1;
       for (const renewedAt of acknowledged) {
         if (endedAt < renewedAt + ttlMs)
-          violated("keys were deleted before their lease expired", { ...details, revision, at: endedAt, since: renewedAt });
+          reportViolation("keys were deleted before their lease expired", { ...details, revision, at: endedAt, since: renewedAt });
       }
     }
   }

@@ -21,7 +21,7 @@ export interface Effect {
 }
 
 /** Creates the new version for `effect`, which replaces `old`. */
-export type Stamp = (effect: Effect & { readonly value: string }, old: Version | undefined) => Version;
+export type VersionFactory = (effect: Effect & { readonly value: string }, old: Version | undefined) => Version;
 
 export interface Execution {
   readonly result: StoreResult;
@@ -29,7 +29,7 @@ export interface Execution {
 }
 
 /** Returns a `VersionFactory` that assigns revisions as a store does for a write at `revision`. */
-export function versionFactoryAt(revision: number): Stamp {
+export function versionFactoryAt(revision: number): VersionFactory {
   return ({ key, value, lease }, old) => ({
     key,
     value,
@@ -44,7 +44,7 @@ export function versionFactoryAt(revision: number): Stamp {
  * Returns the effects and the result of `request` with these contents. This is the simplest possible implementation of
  * the API, and all recorded histories are compared with it. Doesn't change `contents`.
  */
-export function execute(contents: Contents, request: StoreRequest, stamp: Stamp): Execution {
+export function execute(contents: Contents, request: StoreRequest, stamp: VersionFactory): Execution {
   switch (request.kind) {
     case "grant":
       return { result: { kind: "lease" }, effects: [] };
@@ -72,7 +72,7 @@ export function endOfLease(contents: Contents, lease: string): Effect[] {
 }
 
 /** Applies `effects` to `contents`. */
-export function applyEffects(contents: Map<string, Version>, effects: readonly Effect[], stamp: Stamp): void {
+export function applyEffects(contents: Map<string, Version>, effects: readonly Effect[], stamp: VersionFactory): void {
   for (const effect of effects) {
     const { key, value } = effect;
     if (value === undefined) contents.delete(key);
@@ -83,7 +83,7 @@ export function applyEffects(contents: Map<string, Version>, effects: readonly E
 function executeSteps(
   before: Contents,
   steps: readonly TxnStep[],
-  stamp: Stamp,
+  stamp: VersionFactory,
 ): { readonly results: readonly StepResult[]; readonly effects: readonly Effect[] } {
   const effects: Effect[] = [];
   // Later steps see the effects of earlier ones. Most requests have only one step and need no copy.

@@ -84,7 +84,7 @@ export function randomHistory(
 }
 
 /** Returns `operations` with changed fields in one of them. */
-export function replaced(
+export function replaceOperation(
   operations: readonly Operation[],
   old: Operation,
   fields: Partial<Operation>,

@@ -1,5 +1,5 @@
 import type { Operation } from "./history";
-import { violated } from "./violation";
+import { reportViolation } from "./violation";
 
 /** An operation with its revision. */
 export interface OrderedOperation {
@@ -30,6 +30,6 @@ export function checkRealTime(
     }
     if (newest === undefined) continue;
     const revisionMin = current.isChange ? newest.revision + 1 : newest.revision;
-    if (current.revision < revisionMin) violated(violation, { one: current, newest });
+    if (current.revision < revisionMin) reportViolation(violation, { one: current, newest });
   }
 }

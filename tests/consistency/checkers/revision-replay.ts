@@ -20,7 +20,7 @@ import {
   type Effect,
 } from "./naive-contents";
 import { checkRealTime, type OrderedOperation } from "./real-time";
-import { NotCheckedError, violated } from "./violation";
+import { NotCheckedError, reportViolation } from "./violation";
 
 /** The revision of an empty store. */
 const FIRST_REVISION = 1;
@@ -116,7 +116,7 @@ class RevisionReplay {
       const { revision } = operation.outcome;
       const revisionMin = hasChanged(operation.outcome.result) ? FIRST_REVISION + 1 : FIRST_REVISION;
       if (revision > this.#lastRevision || revision < revisionMin)
-        violated("an answer has a revision that the store never reached", { operation, last: this.#lastRevision });
+        reportViolation("an answer has a revision that the store never reached", { operation, last: this.#lastRevision });
     }
     for (let revision = FIRST_REVISION; revision <= this.#lastRevision; revision += 1) {
       if (revision > FIRST_REVISION) this.#replayRevision(revision);
@@ -130,7 +130,7 @@ class RevisionReplay {
   #replayRevision(revision: number): void {
     const changes = this.#revisions.get(revision) ?? [];
     const writes = this.#writesByRevision.get(revision) ?? [];
-    if (writes.length > 1) violated("one revision was acknowledged to two writes", { revision, makers: writes });
+    if (writes.length > 1) reportViolation("one revision was acknowledged to two writes", { revision, makers: writes });
     const [write] = writes;
     if (write !== undefined) this.#checkAcknowledged(write, changes);
     else this.#checkUnacknowledged(revision, changes);
@@ -145,11 +145,11 @@ class RevisionReplay {
     if (!sameEffects(effects, changes)) {
       const actualRevision = this.#revisionOf(operation);
       if (actualRevision !== undefined && actualRevision !== outcome.revision)
-        violated("a write took effect at another revision than was acknowledged", { operation, elsewhere: actualRevision });
-      violated("an acknowledged write is missing", { operation, changes, expected: effects });
+        reportViolation("a write took effect at another revision than was acknowledged", { operation, elsewhere: actualRevision });
+      reportViolation("an acknowledged write is missing", { operation, changes, expected: effects });
     }
     if (!sameResult(result, outcome.result, sameInAllFields))
-      violated("the answer to a write does not fit the state", { operation, expected: result });
+      reportViolation("the answer to a write does not fit the state", { operation, expected: result });
     this.#ordered.push({ operation, revision: outcome.revision, isChange: true });
   }
 
@@ -165,14 +165,14 @@ class RevisionReplay {
       sameEffects(execute(this.#contents, operation.request, stamp).effects, changes);
     const write =
       put === undefined ? [...this.#unknown].find(fits) : this.#writers.get(writerKey(put.key, put.value!));
-    if (write === undefined) violated("a revision has changes that nobody wrote", { revision, changes });
+    if (write === undefined) reportViolation("a revision has changes that nobody wrote", { revision, changes });
     if (write.outcome.kind === "refused")
-      violated("a write that was refused took effect", { revision, maker: write });
+      reportViolation("a write that was refused took effect", { revision, maker: write });
     if (write.outcome.kind === "ok")
-      violated("a write took effect at another revision than was acknowledged", { revision, maker: write });
-    if (!this.#unknown.has(write)) violated("a write took effect twice", { revision, maker: write });
+      reportViolation("a write took effect at another revision than was acknowledged", { revision, maker: write });
+    if (!this.#unknown.has(write)) reportViolation("a write took effect twice", { revision, maker: write });
     if (!fits(write))
-      violated("a write took effect only in part, or although its conditions failed", {
+      reportViolation("a write took effect only in part, or although its conditions failed", {
         revision,
         maker: write,
         changes,
@@ -185,9 +185,9 @@ class RevisionReplay {
     const { request, outcome } = operation;
     const { result, effects } = execute(this.#contents, request, versionFactoryAt(outcome.revision + 1));
     if (effects.length > 0)
-      violated("the answer to a write says that it changed nothing, but it had to", { operation, effects });
+      reportViolation("the answer to a write says that it changed nothing, but it had to", { operation, effects });
     if (!sameResult(result, outcome.result, sameInAllFields))
-      violated("a read does not show the state at its revision", { operation, expected: result });
+      reportViolation("a read does not show the state at its revision", { operation, expected: result });
     this.#ordered.push({ operation, revision: outcome.revision, isChange: false });
   }
 
@@ -211,7 +211,7 @@ function byRevision(log: readonly Change[]): Map<number, Change[]> {
   let last = FIRST_REVISION;
   for (const change of log) {
     if (change.revision !== last && change.revision !== last + 1)
-      violated(`revision ${change.revision} follows ${last}`, change);
+      reportViolation(`revision ${change.revision} follows ${last}`, change);
     last = change.revision;
   }
   return Map.groupBy(log, ({ revision }) => revision);

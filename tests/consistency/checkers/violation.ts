@@ -19,12 +19,12 @@ export class NotCheckedError extends Error {
  * @param details Printed as JSON.
  * @throws {HistoryViolation} Always.
  */
-export function violated(what: string, details: unknown): never {
-  throw new HistoryViolation(`${what}: ${printed(details)}`);
+export function reportViolation(what: string, details: unknown): never {
+  throw new HistoryViolation(`${what}: ${toReadableJson(details)}`);
 }
 
 /** JSON for people, with ids in hexadecimal and bytes as text. */
-export function printed(details: unknown): string {
+export function toReadableJson(details: unknown): string {
   return JSON.stringify(details, (_key, value: unknown) => {
     if (typeof value === "bigint") return value.toString(16);
     if (value === Infinity) return "never";

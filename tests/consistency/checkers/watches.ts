@@ -1,6 +1,6 @@
 import { spanContains, type Change, type KeySpan, type Version } from "./history";
 import { applyEffects, versionFactoryAt } from "./naive-contents";
-import { violated } from "./violation";
+import { reportViolation } from "./violation";
 
 /** An event as a client received it. */
 export interface SeenEvent {
@@ -67,7 +67,7 @@ function checkWatch(record: WatchRecord, log: readonly ExpectedEvent[], compactR
   const { events, start, createdRevision } = record;
   if (createdRevision === undefined) {
     if (events.length + record.progress.length > 0)
-      violated("a watcher was served before it was created", record);
+      reportViolation("a watcher was served before it was created", record);
     return;
   }
   const matching = log.filter(({ change }) => matchesWatcher(record, change));
@@ -78,7 +78,7 @@ function checkWatch(record: WatchRecord, log: readonly ExpectedEvent[], compactR
   events.forEach((event, index) => {
     const expectedEvent = expected[index];
     if (expectedEvent === undefined || !isSame(event, expectedEvent.change))
-      violated("a watcher got another event than the next one", {
+      reportViolation("a watcher got another event than the next one", {
         watcher: summarizeWatcher(record),
         at: index,
         event,
@@ -87,23 +87,23 @@ function checkWatch(record: WatchRecord, log: readonly ExpectedEvent[], compactR
     checkVersions(record, event, expectedEvent, compactRevision);
     const next = events[index + 1];
     if (next !== undefined && next.revision === event.revision && next.response !== event.response)
-      violated("a revision was split", { watcher: summarizeWatcher(record), event, next });
+      reportViolation("a revision was split", { watcher: summarizeWatcher(record), event, next });
   });
   // A watcher gets either all events of a revision or none.
   const last = events.at(-1);
   if (last !== undefined && expected[events.length]?.change.revision === last.revision)
-    violated("a revision is incomplete", { watcher: summarizeWatcher(record), last });
+    reportViolation("a revision is incomplete", { watcher: summarizeWatcher(record), last });
   checkProgress(record, expected);
   if (record.compactRevision !== undefined) {
     const reached = Math.max(first, (last?.revision ?? 0) + 1);
     if (reached >= record.compactRevision)
-      violated("compaction ended a watcher that needed no compacted events", {
+      reportViolation("compaction ended a watcher that needed no compacted events", {
         watcher: summarizeWatcher(record),
         reached,
       });
   }
   if (record.isLast && events.length < expected.length)
-    violated("a watcher did not get all events in the end", {
+    reportViolation("a watcher did not get all events in the end", {
       watcher: summarizeWatcher(record),
       missing: expected[events.length],
     });
@@ -115,11 +115,11 @@ function checkProgress(record: WatchRecord, expected: readonly ExpectedEvent[]):
   for (const { revision, after } of record.progress) {
     const next = expected[after];
     if (next !== undefined && next.change.revision <= revision)
-      violated("progress overtook an event", { watcher: summarizeWatcher(record), revision, next });
+      reportViolation("progress overtook an event", { watcher: summarizeWatcher(record), revision, next });
     if (revision < record.start)
-      violated("progress before the start revision", { watcher: summarizeWatcher(record), revision });
+      reportViolation("progress before the start revision", { watcher: summarizeWatcher(record), revision });
     if (revision < progressed)
-      violated("progress went back", { watcher: summarizeWatcher(record), revision, progressed });
+      reportViolation("progress went back", { watcher: summarizeWatcher(record), revision, progressed });
     progressed = revision;
   }
 }
@@ -132,17 +132,17 @@ function checkVersions(
 ): void {
   const { now, before } = expectedEvent;
   if (event.createRevision !== (now?.createRevision ?? 0) || event.version !== (now?.version ?? 0))
-    violated("an event has a wrong create revision or version", { watcher: summarizeWatcher(record), event, should: expectedEvent });
+    reportViolation("an event has a wrong create revision or version", { watcher: summarizeWatcher(record), event, should: expectedEvent });
   const { previous } = event;
   if (!record.prevKv && previous !== undefined)
-    violated("a previous version was not requested", { watcher: summarizeWatcher(record), event });
+    reportViolation("a previous version was not requested", { watcher: summarizeWatcher(record), event });
   // If the revision itself created the key, there is no previous version, even if the key existed and was deleted in
   // the same revision.
   const expected = now?.createRevision === event.revision ? undefined : before;
   if (!record.prevKv || isSameVersion(previous, expected)) return;
   // Compaction may have deleted the previous version, even right after the event.
   if (previous === undefined && event.revision - 1 < compactRevision) return;
-  violated("a previous version is wrong", { watcher: summarizeWatcher(record), event, expected });
+  reportViolation("a previous version is wrong", { watcher: summarizeWatcher(record), event, expected });
 }
 
 function matchesWatcher({ span, noPut, noDelete }: WatchRecord, { key, value }: Change): boolean {

@@ -1,5 +1,5 @@
 import { invariant } from "@quorate/base";
-import type { EntryId, MemberId, ObjectState } from "@quorate/raft";
+import type { EntryId, MemberId, WitnessObjectState } from "@quorate/raft";
 import { forbiddingEntry } from "../../../libs/witness/src/notes";
 import type { Budget } from "./cases";
 import type { MemberState, NamedEvent } from "./member-state";
@@ -12,7 +12,7 @@ export interface ClusterState {
   /** Messages that have left the order of their links. */
   readonly late: readonly { readonly to: number; readonly message: NamedEvent }[];
   /** The store. An object's address is its place here. */
-  readonly objects: readonly ObjectState[];
+  readonly objects: readonly WitnessObjectState[];
   /** The progress notes, each beside its object. `at` is the place of its writer. */
   readonly notes: readonly { readonly object: string; readonly at: number; readonly committed: EntryId }[];
   /** The members at the beginning of the case. */
@@ -72,14 +72,14 @@ export function isForbidden(
   { notes }: ClusterState,
   { status, log }: MemberState,
   object: string,
-  found: ObjectState,
+  found: WitnessObjectState,
 ): boolean {
   const noted = notes.flatMap((note) => (note.object === object ? note.committed : []));
   const lacks = ({ term, index }: EntryId): boolean => log[index - 1]?.term !== term;
   return forbiddingEntry(found, noted, { id: status.memberId, lacks }) !== undefined;
 }
 
-export function nameOfState(state: ObjectState): string {
+export function nameOfState(state: WitnessObjectState): string {
   return state.kind === "claimed" ? state.half.join("+") : state.kind;
 }
 

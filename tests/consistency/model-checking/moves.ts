@@ -5,7 +5,7 @@
  * moment. So the result doesn't depend on the times at which the core would claim.
  */
 import { utf8 } from "@quorate/base";
-import type { MemberId, ObjectState } from "@quorate/raft";
+import type { MemberId, WitnessObjectState } from "@quorate/raft";
 import { entryForNextNote } from "../../../services/raft-node/src/witness/witness-rules";
 import type { Budget, SearchCase } from "./cases";
 import { isForbidden, nameOfState, type ClusterState } from "./cluster-state";
@@ -157,13 +157,13 @@ function storeMoves(
   faults: SearchCase["faults"],
 ): Move[] {
   const stored = state.objects[Number(object)]!;
-  const move = (from: ClusterState, stores: ObjectState, tells = stores): Move => ({
+  const move = (from: ClusterState, stores: WitnessObjectState, tells = stores): Move => ({
     state: { ...from, objects: from.objects.with(Number(object), stores) },
     at,
     event: named({ kind: "witness-answered", object, state: tells }, `${object} ${nameOfState(tells)}`),
   });
   const { memberId } = state.members[at]!.status;
-  const claims = (): ObjectState[] =>
+  const claims = (): WitnessObjectState[] =>
     subsets(voters, voters.length >> 1)
       .filter((half) => half.includes(memberId))
       .map((half) => ({ kind: "claimed", half }));

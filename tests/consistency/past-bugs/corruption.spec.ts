@@ -48,7 +48,7 @@ function comparison(hashes: ReadonlyMap<MemberId, number>, compactRevision = () 
           position,
         } as unknown as NodeView;
       },
-      judged: (verdict) => verdicts.push(verdict),
+      onMismatch: (verdict) => verdicts.push(verdict),
     },
   );
   const run = (milliseconds: number): void => {
@@ -76,7 +76,7 @@ describe("members that differ", () => {
     expect(judgeHashes([A, B, C], new Map([[A, 1], [B, 2]]))).toEqual({ kind: "undecided" }); // prettier-ignore
     const { check, run, time } = comparison(new Map([[A, 1], [B, 2]])); // prettier-ignore
     const told: unknown[] = [];
-    check.initially((why) => told.push(why));
+    check.checkAtStartup((why) => told.push(why));
     run(60_000);
     time.advance(1000);
     expect(told).toEqual([]); // A does not serve, because it may be the wrong one
@@ -85,7 +85,7 @@ describe("members that differ", () => {
   it("etcd #8313: a member compares its state with the others before it serves, and doesn't serve if it differs from them", () => {
     const { check, time } = comparison(new Map([[A, 9], [B, 1], [C, 1]])); // prettier-ignore
     const told: unknown[] = [];
-    check.initially((why) => told.push(why));
+    check.checkAtStartup((why) => told.push(why));
     time.advance(20_000);
     expect(told).toEqual([expect.stringMatching(/differ at revision 10/)]);
   });
@@ -111,7 +111,7 @@ describe("members that differ", () => {
     const key = utf8("k");
     expect(await cluster.write(3, key)).toBe(3);
     const [victim] = cluster.followers;
-    victim!.plant("latest", key, undefined); // another program has deleted a row
+    victim!.corruptRow("latest", key, undefined); // another program has deleted a row
     expect(await cluster.write(5, key)).toBe(5);
     expect([...cluster.fenced.keys()]).toEqual([victim]);
     expect(cluster.alarms).toEqual([[victim!.id], [victim!.id]]);

@@ -115,7 +115,7 @@ describe("elections", () => {
 
   it("nats-server #5671: an old append doesn't move a candidate back to an older term", () => {
     const one = new LoneMember({ terms: [1], term: 3 });
-    one.stand(2);
+    one.becomeCandidate(2);
     one.receive(3, heartbeat(3));
     expect(one.status).toMatchObject({ role: "candidate", term: 4, vote: member(1) });
   });

@@ -7,13 +7,13 @@ import { NewestRevision } from "../../../services/kv-gateway/src/routing/newest-
 import { Proposer } from "../../../services/kv-gateway/src/routing/proposer";
 import { ReadTargets } from "../../../services/kv-gateway/src/routing/read-targets";
 import { LINEARIZABLE_READ, Reader } from "../../../services/kv-gateway/src/routing/reader";
-import { Bench, memberId } from "../../../services/kv-gateway/testing/bench";
-import { RecipeBench, type TestCall } from "../../../services/kv-gateway/testing/recipe-bench";
+import { RoutingHarness, memberId } from "../../../services/kv-gateway/testing/bench";
+import { RecipeHarness, type TestCall } from "../../../services/kv-gateway/testing/recipe-bench";
 import { refuse, responseAt, type ScriptedNode } from "../../../services/kv-gateway/testing/scripted-node";
 
 /** A gateway's proposer and three nodes. The first one leads term 5. */
 function start() {
-  const bench = new Bench();
+  const bench = new RoutingHarness();
   const { transport, subjects, tracker, timeoutCause, time } = bench;
   const nodes = bench.nodes(3) as [ScriptedNode, ScriptedNode, ScriptedNode];
   const proposer = new Proposer(
@@ -32,7 +32,7 @@ function start() {
       clock: time,
       scheduler: time,
       answerAs: () => undefined,
-      newest: new NewestRevision(),
+      newestSeen: new NewestRevision(),
     },
   );
   const lead = (leader: ScriptedNode, term: number): void => {
@@ -80,7 +80,7 @@ describe("writes through a gateway", () => {
     const now = one.status.term;
     one.clear();
     one.propose("sent to the leader of the term before", now - 1);
-    expect(one.did("proposal-refused")).toMatchObject([{ reason: "wrong-term" }]);
+    expect(one.effectsOfKind("proposal-refused")).toMatchObject([{ reason: "wrong-term" }]);
     expect(one.status.last.index).toBe(1);
   });
 
@@ -89,7 +89,7 @@ describe("writes through a gateway", () => {
     const { transport, subjects, time, directory, tracker } = bench;
     const reader = new Reader(
       {
-        question: LINEARIZABLE_READ,
+        requestType: LINEARIZABLE_READ,
         batchesInFlightMax: 4,
         queue: { callsMax: 100, bytesMax: 1 << 20, batchCallsMax: 10, batchBytesMax: 1 << 20 },
         attemptMs: 500,
@@ -102,7 +102,7 @@ describe("writes through a gateway", () => {
         clock: time,
         scheduler: time,
         answerAs: () => undefined,
-        newest: new NewestRevision(),
+        newestSeen: new NewestRevision(),
         targets: new ReadTargets(
           { preference: "spread", learners: false, avoidMs: 1000 },
           directory,
@@ -124,7 +124,7 @@ describe("writes through a gateway", () => {
 const { LockRequest, LockResponse } = v3lockpb;
 
 describe("locks", () => {
-  const lock = (bench: RecipeBench, lease: bigint): TestCall<v3lockpb.LockResponse> =>
+  const lock = (bench: RecipeHarness, lease: bigint): TestCall<v3lockpb.LockResponse> =>
     bench.call(
       bench.parts.gateway.lock.lock,
       LockRequest.encode({ name: utf8("m"), lease: wireId(lease) }),
@@ -132,21 +132,21 @@ describe("locks", () => {
     );
 
   it("etcd #11456: a client whose lease ended while it waited for a lock gets an error and not the lock", async () => {
-    const bench = new RecipeBench();
+    const bench = new RecipeHarness();
     for (const lease of [1n, 2n]) await bench.grant(lease);
     await bench.awaitResponse(lock(bench, 1n));
     const second = lock(bench, 2n);
-    await bench.pass();
+    await bench.advance();
     bench.store.pauseDeliveries(); // the fan-out is slow, so both ends become known at the same time
     await bench.revoke(2n);
     await bench.revoke(1n);
-    bench.store.release();
-    await bench.pass();
+    bench.store.resumeDeliveries();
+    await bench.advance();
     expect([second.response, second.failure]).toEqual([undefined, "2 mutex: session is expired"]);
   });
 
   it("etcd #11457, #10811: a guarded write by a former lock holder does nothing", async () => {
-    const bench = new RecipeBench();
+    const bench = new RecipeHarness();
     for (const lease of [1n, 2n]) await bench.grant(lease);
     const first = await bench.awaitResponse(lock(bench, 1n));
     const created = first.header!.revision!;

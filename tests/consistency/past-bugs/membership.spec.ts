@@ -2,12 +2,12 @@ import { append, idAt, createLog } from "../../../libs/raft/testing/log-fixtures
 import { logIndex, LoneMember, member, term } from "../../../libs/raft/testing/lone-member";
 import { changeMembership } from "../../../libs/state-machine/src/membership/change-membership";
 import {
-  UNFOUNDED,
+  EMPTY_MEMBERSHIP,
   type ClusterMember,
   type Membership,
   type MembershipChange,
 } from "../../../libs/state-machine/src/membership/membership";
-import { judgeReconfiguration } from "../../../services/raft-node/src/consensus/reconfiguration-check";
+import { checkReconfiguration } from "../../../services/raft-node/src/consensus/reconfiguration-check";
 import { RemovalHandshake } from "../../../services/raft-node/src/membership/removal-handshake";
 import { linesWith, RaftScene } from "./raft-scenario";
 
@@ -34,17 +34,17 @@ function applied(before: Membership, ...wanted: readonly MembershipChange[]): Me
   }, before);
 }
 
-const three = applied(UNFOUNDED, { kind: "found", clusterId: 0xcn, members: [1, 2, 3].map(clusterMember) });
+const three = applied(EMPTY_MEMBERSHIP, { kind: "found", clusterId: 0xcn, members: [1, 2, 3].map(clusterMember) });
 
 describe("membership in the log", () => {
   it("etcd #7625: a new leader changes nothing before an entry of its own term is committed", () => {
     const one = new LoneMember({ terms: [1] });
     one.elect(2);
     one.change({ kind: "add-voter", member: member(4) });
-    expect(one.did("proposal-refused")).toMatchObject([{ reason: "not-established" }]);
+    expect(one.effectsOfKind("proposal-refused")).toMatchObject([{ reason: "not-established" }]);
     one.acknowledge(2, 2);
     one.change({ kind: "add-voter", member: member(4) });
-    expect(one.did("proposed")).toMatchObject([{ index: 3 }]);
+    expect(one.effectsOfKind("proposed")).toMatchObject([{ index: 3 }]);
   });
 
   it("etcd #10998: a learner answers vote requests, because it may be a voter without knowing it", () => {
@@ -104,7 +104,7 @@ describe("membership in the log", () => {
     leader.elect(2);
     leader.acknowledge(2, 1);
     leader.step({ kind: "transfer-leadership", id: 50, to: member(4) });
-    expect(leader.did("transfer-ended")).toMatchObject([{ outcome: "not-a-voter" }]);
+    expect(leader.effectsOfKind("transfer-ended")).toMatchObject([{ outcome: "not-a-voter" }]);
     const learner = new LoneMember({ voters: 3, learners: [1], terms: [1], term: 1 });
     learner.receive(2, { kind: "timeout-now", term: term(1) });
     expect(learner.status).toMatchObject({ role: "follower", term: 1 });
@@ -132,7 +132,7 @@ describe("membership in the log", () => {
     const one = new LoneMember({ term: 1 });
     one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: logIndex(180_018) });
     expect(one.status).toMatchObject({ commit: 0, repairUntil: { term: 1, index: 180_018 } });
-    expect(one.did("loss-noticed")).toHaveLength(1); // it doesn't vote for a member with fewer entries
+    expect(one.effectsOfKind("loss-noticed")).toHaveLength(1); // it doesn't vote for a member with fewer entries
     one.receive(2, append(createLog([1]), 0, 1, { term: 1, commit: 1 }));
     expect(one.status).toMatchObject({ last: { index: 1 }, commit: 1 });
   });
@@ -218,8 +218,8 @@ describe("membership as applied", () => {
     for (const follower of [2, 3]) one.acknowledge(follower, 1);
     expect(one.status.established).toBe(true); // 4 and 5 never answered
     const grow: MembershipChange = { kind: "add", member: clusterMember(6), role: "voter", learnersMax: 1 };
-    expect(judgeReconfiguration(grow, one.status)).toBeDefined();
-    expect(judgeReconfiguration({ kind: "remove", id: member(2) }, one.status)).toBeDefined();
-    expect(judgeReconfiguration({ kind: "remove", id: member(5) }, one.status)).toBeUndefined();
+    expect(checkReconfiguration(grow, one.status)).toBeDefined();
+    expect(checkReconfiguration({ kind: "remove", id: member(2) }, one.status)).toBeDefined();
+    expect(checkReconfiguration({ kind: "remove", id: member(5) }, one.status)).toBeUndefined();
   });
 });

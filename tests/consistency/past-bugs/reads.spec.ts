@@ -21,13 +21,13 @@ describe("linearizable reads", () => {
     const first = one.sent("heartbeat").at(-1)!.message.round;
     one.step(ask); // repeated under the same id, while the responses are on the way
     one.receive(2, respond(1, first));
-    expect(one.did("read-ready")).toMatchObject([{ ids: [7] }]); // answers to the first round
+    expect(one.effectsOfKind("read-ready")).toMatchObject([{ ids: [7] }]); // answers to the first round
     const second = one.sent("heartbeat").at(-1)!.message.round;
     expect(second).toBeGreaterThan(first);
     one.receive(3, respond(1, first));
-    expect(one.did("read-ready")).toHaveLength(1);
+    expect(one.effectsOfKind("read-ready")).toHaveLength(1);
     one.receive(3, respond(1, second));
-    expect(one.did("read-ready")).toHaveLength(2);
+    expect(one.effectsOfKind("read-ready")).toHaveLength(2);
   });
 
   it("etcd #20418: a paused leader answers no read while another one leads, despite earlier confirmations", () => {
@@ -49,11 +49,11 @@ describe("linearizable reads", () => {
     const id = one.read();
     one.tick();
     one.receive(2, respond(2, one.sent("heartbeat").at(-1)!.message.round));
-    expect(one.did("read-ready")).toEqual([]);
+    expect(one.effectsOfKind("read-ready")).toEqual([]);
     one.acknowledge(2, 3);
     one.tick();
     one.receive(2, respond(2, one.sent("heartbeat").at(-1)!.message.round));
-    expect(one.did("read-ready")).toMatchObject([{ ids: [id], index: 3 }]);
+    expect(one.effectsOfKind("read-ready")).toMatchObject([{ ids: [id], index: 3 }]);
   });
 
   it("TiKV #9239: a new leader answers at an index of its own term, not at its old commit index", () => {
@@ -76,17 +76,17 @@ describe("linearizable reads", () => {
     one.clear();
     const second = one.read();
     one.receive(2, respond(1, round));
-    expect(one.did("read-ready").flatMap(({ ids }) => ids)).toEqual([first]);
+    expect(one.effectsOfKind("read-ready").flatMap(({ ids }) => ids)).toEqual([first]);
     const next = one.sent("heartbeat")[0]!.message.round;
     expect(next).toBeGreaterThan(round);
     one.receive(2, respond(1, next));
-    expect(one.did("read-ready").flatMap(({ ids }) => ids)).toEqual([first, second]);
+    expect(one.effectsOfKind("read-ready").flatMap(({ ids }) => ids)).toEqual([first, second]);
   });
 
   it("etcd #11483: a read that cannot be answered is refused, not forgotten", () => {
     const follower = new LoneMember({ term: 1 });
     const lost = follower.read();
-    expect(follower.did("read-failed")).toMatchObject([{ ids: [lost], reason: "no-leader" }]);
+    expect(follower.effectsOfKind("read-failed")).toMatchObject([{ ids: [lost], reason: "no-leader" }]);
     const leader = established();
     leader.receive(2, { kind: "read-index", term: term(1), id: 5 });
     leader.receive(3, respond(2, 0));
@@ -103,9 +103,9 @@ describe("linearizable reads", () => {
     one.persist(); // its vote; the first entry of its term is being written
     expect(one.status).toMatchObject({ role: "leader", commit: 1 });
     const id = one.read();
-    expect(one.did("read-ready")).toEqual([]);
+    expect(one.effectsOfKind("read-ready")).toEqual([]);
     one.persist();
-    expect(one.did("read-ready")).toMatchObject([{ ids: [id], index: 4 }]);
+    expect(one.effectsOfKind("read-ready")).toMatchObject([{ ids: [id], index: 4 }]);
   });
 
   it("etcd #21375: a response of the former leader doesn't count once another one leads", () => {
@@ -114,14 +114,14 @@ describe("linearizable reads", () => {
     const id = one.read();
     const asked = one.sent("read-index").at(-1)!.message;
     one.receive(3, { kind: "heartbeat", term: term(2), round: 1, commit: logIndex(1) });
-    expect(one.did("read-failed")).toMatchObject([{ ids: [id], reason: "leader-changed" }]);
+    expect(one.effectsOfKind("read-failed")).toMatchObject([{ ids: [id], reason: "leader-changed" }]);
     const again = one.read(); // sent again, to the new leader
     one.receive(2, { kind: "read-index-response", term: term(1), id: asked.id, index: logIndex(1) });
-    expect(one.did("read-ready")).toEqual([]);
+    expect(one.effectsOfKind("read-ready")).toEqual([]);
     const { id: now } = one.sent("read-index").at(-1)!.message;
     expect(now).not.toBe(asked.id);
     one.receive(3, { kind: "read-index-response", term: term(2), id: now, index: logIndex(1) });
-    expect(one.did("read-ready")).toMatchObject([{ ids: [again] }]);
+    expect(one.effectsOfKind("read-ready")).toMatchObject([{ ids: [again] }]);
   });
 
   it("raft-rs #368: a read that waits for a removed member is confirmed by the others", () => {
@@ -131,9 +131,9 @@ describe("linearizable reads", () => {
     one.change({ kind: "remove", member: member(2) });
     one.clear();
     const id = one.read();
-    expect(one.did("read-ready")).toEqual([]);
+    expect(one.effectsOfKind("read-ready")).toEqual([]);
     one.acknowledge(2, 2); // it has the entry that removes it, and stays silent
-    expect(one.did("read-ready")).toMatchObject([{ ids: [id] }]);
+    expect(one.effectsOfKind("read-ready")).toMatchObject([{ ids: [id] }]);
   });
 
   it("raft-rs #140: there are no lease reads, so none can run without check-quorum", () => {
@@ -141,8 +141,8 @@ describe("linearizable reads", () => {
     const cutOff = established();
     cutOff.read();
     cutOff.tick(30);
-    expect(cutOff.did("read-ready")).toEqual([]);
-    expect(cutOff.did("read-failed")).toHaveLength(1);
+    expect(cutOff.effectsOfKind("read-ready")).toEqual([]);
+    expect(cutOff.effectsOfKind("read-failed")).toHaveLength(1);
     expect(cutOff.status.role).not.toBe("leader");
   });
 

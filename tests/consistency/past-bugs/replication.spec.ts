@@ -11,18 +11,18 @@ describe("replication", () => {
     one.clear();
     one.defersWrites = true;
     one.propose("x");
-    expect(one.did("persist")).toMatchObject([{ entries: [{ index: 2 }] }]);
+    expect(one.effectsOfKind("persist")).toMatchObject([{ entries: [{ index: 2 }] }]);
     expect(one.status).toMatchObject({ last: { index: 2 }, commit: 1 });
-    expect(one.did("apply")).toEqual([]);
+    expect(one.effectsOfKind("apply")).toEqual([]);
     one.persist();
-    expect(one.did("apply").flatMap(({ entries }) => entries)).toMatchObject([{ index: 2 }]);
+    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries)).toMatchObject([{ index: 2 }]);
   });
 
   it("nats-server #5661: a late append of an older term removes nothing from the log", () => {
     const one = new LoneMember({ terms: [1, 2, 2], term: 2 });
     one.receive(3, append(createLog([1, 1]), 1, 2, { term: 1, commit: 0 }));
     expect(one.status.last).toEqual({ term: 2, index: 3 });
-    expect(one.did("persist")).toEqual([]);
+    expect(one.effectsOfKind("persist")).toEqual([]);
     expect(appended(one)).toEqual([]); // and it doesn't count as an acknowledgement
   });
 
@@ -40,7 +40,7 @@ describe("replication", () => {
     const outcome = { kind: "rejected", previous: logIndex(1), hint: idAt([], 0) } as const;
     one.receive(3, { kind: "append-response", term: term(7), round: 0, outcome });
     expect(one.status).toMatchObject({ role: "follower", term: 7, last: { term: 2, index: 3 }, commit: 3 });
-    expect(one.did("persist").filter(({ truncateFrom }) => truncateFrom !== undefined)).toEqual([]);
+    expect(one.effectsOfKind("persist").filter(({ truncateFrom }) => truncateFrom !== undefined)).toEqual([]);
   });
 
   it("nats-server #5957: an entry that only the former leader has is replaced when the next leader writes", () => {
@@ -54,7 +54,7 @@ describe("replication", () => {
     const one = new LoneMember({ terms: [1, 1, 1, 1], commit: 2 });
     one.clear();
     one.receive(2, append(createLog([1, 1, 1, 2]), 3, 4, { term: 2, commit: 2 }));
-    expect(one.did("persist")).toMatchObject([{ truncateFrom: 4, entries: [{ term: 2, index: 4 }] }]);
+    expect(one.effectsOfKind("persist")).toMatchObject([{ truncateFrom: 4, entries: [{ term: 2, index: 4 }] }]);
     expect(one.status).toMatchObject({ last: { term: 2, index: 4 }, commit: 2 });
   });
 
@@ -115,7 +115,7 @@ describe("replication", () => {
     one.clear();
     one.receive(2, append(createLog([1, 1, 1, 1]), 1, 2, { term: 1, commit: 1 }));
     expect(one.status).toMatchObject({ last: { index: 4 }, commit: 4 });
-    expect(one.did("persist")).toEqual([]);
+    expect(one.effectsOfKind("persist")).toEqual([]);
     expect(appended(one)).toEqual([{ kind: "accepted", match: 2 }]);
   });
 
@@ -124,7 +124,7 @@ describe("replication", () => {
     one.clear();
     one.receive(2, append(createLog([1, 1, 1]), 0, 2, { term: 1, commit: 2 }));
     expect(one.status.last.index).toBe(3);
-    expect([one.did("persist"), appended(one)]).toEqual([[], [{ kind: "accepted", match: 2 }]]);
+    expect([one.effectsOfKind("persist"), appended(one)]).toEqual([[], [{ kind: "accepted", match: 2 }]]);
   });
 
   it("Redpanda #3003: a write is acknowledged only if its entry is committed, not because it was in the log once", () => {
@@ -135,30 +135,30 @@ describe("replication", () => {
     one.receive(3, append(createLog([1, 3]), 1, 2, { term: 3, commit: 1 })); // deposed, and its entries are replaced
     const outcome = { kind: "accepted", match: logIndex(3) } as const;
     one.receive(2, { kind: "append-response", term: term(2), round: 0, outcome }); // the awaited entry, too late
-    expect(one.did("proposed")).toMatchObject([{ index: 3, term: 2 }]); // the index that the response waits for
+    expect(one.effectsOfKind("proposed")).toMatchObject([{ index: 3, term: 2 }]); // the index that the response waits for
     expect(one.status).toMatchObject({ last: { term: 3, index: 2 }, commit: 1 });
-    expect(one.did("apply").flatMap(({ entries }) => entries)).toMatchObject([{ index: 1 }]);
+    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries)).toMatchObject([{ index: 1 }]);
   });
 
   it("Redpanda #31642: an entry that is committed before it is on disk is applied once it is", () => {
     const one = new LoneMember({ term: 1 });
     one.defersWrites = true;
     one.receive(2, append(createLog([1]), 0, 1, { term: 1, commit: 1 }));
-    expect(one.did("apply")).toEqual([]);
+    expect(one.effectsOfKind("apply")).toEqual([]);
     one.persist();
-    expect(one.did("apply").flatMap(({ entries }) => entries)).toMatchObject([{ index: 1 }]);
+    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries)).toMatchObject([{ index: 1 }]);
   });
 
   it("etcd #10167: without a quorum a leader accepts a limited number of writes, and refuses the rest", () => {
     const one = new LoneMember({ uncommittedBytesMax: 300 });
     one.elect(2);
     for (let times = 0; times < 10; times += 1) one.propose("x".repeat(50));
-    expect(one.did("proposed").length).toBeLessThan(4);
-    expect(one.did("proposal-refused").at(-1)).toMatchObject({ reason: "overloaded" });
+    expect(one.effectsOfKind("proposed").length).toBeLessThan(4);
+    expect(one.effectsOfKind("proposal-refused").at(-1)).toMatchObject({ reason: "overloaded" });
     one.acknowledge(2, one.status.last.index);
     one.clear();
     one.propose("again");
-    expect(one.did("proposed")).toHaveLength(1);
+    expect(one.effectsOfKind("proposed")).toHaveLength(1);
   });
 
   it("etcd-io/raft #11: the limit includes uncommitted entries of former leaders", () => {
@@ -166,11 +166,11 @@ describe("replication", () => {
     one.elect(2);
     one.clear();
     one.propose("x");
-    expect(one.did("proposal-refused")).toMatchObject([{ reason: "overloaded" }]);
+    expect(one.effectsOfKind("proposal-refused")).toMatchObject([{ reason: "overloaded" }]);
     one.acknowledge(2, 7); // the first entry of the term, and all entries before it
     expect(one.status.commit).toBe(7);
     for (let times = 0; times < 3; times += 1) one.propose("x");
-    expect(one.did("proposed")).toHaveLength(3);
+    expect(one.effectsOfKind("proposed")).toHaveLength(3);
   });
 
   it("etcd-io/raft, append ABA: a finished write to disk doesn't count for an entry that has replaced the written one", () => {

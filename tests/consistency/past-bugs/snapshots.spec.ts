@@ -20,16 +20,16 @@ describe("snapshots", () => {
     one.defersWrites = true;
     one.step({ kind: "snapshot-staged", transfer: 1 }); // the log is about to begin behind it
     one.receive(2, offer(9, 2));
-    expect(one.did("discard-snapshot")).toEqual([]);
-    expect(one.did("fetch-snapshot")).toHaveLength(1);
+    expect(one.effectsOfKind("discard-snapshot")).toEqual([]);
+    expect(one.effectsOfKind("fetch-snapshot")).toHaveLength(1);
     one.persist();
     one.receive(2, offer(9, 3));
-    expect(one.did("discard-snapshot")).toEqual([]);
-    expect(one.did("install-snapshot")).toEqual([{ kind: "install-snapshot", transfer: 1, index: 5 }]);
+    expect(one.effectsOfKind("discard-snapshot")).toEqual([]);
+    expect(one.effectsOfKind("install-snapshot")).toEqual([{ kind: "install-snapshot", transfer: 1, index: 5 }]);
     one.step({ kind: "snapshot-installed", index: logIndex(5) });
     expect(one.status).toMatchObject({ applied: 5, isStateIntact: true });
     one.receive(2, offer(9, 4)); // now the newer one may come
-    expect(one.did("fetch-snapshot").at(-1)).toMatchObject({ transfer: 4 });
+    expect(one.effectsOfKind("fetch-snapshot").at(-1)).toMatchObject({ transfer: 4 });
   });
 
   it("etcd #20133: an abandoned snapshot is never installed", () => {
@@ -37,10 +37,10 @@ describe("snapshots", () => {
     one.receive(2, offer(5, 1));
     one.receive(2, offer(9, 2));
     one.step({ kind: "snapshot-staged", transfer: 1 }); // it was ready when it was given up
-    expect(one.did("install-snapshot")).toEqual([]);
-    expect(one.did("persist").filter(({ restart }) => restart !== undefined)).toEqual([]);
+    expect(one.effectsOfKind("install-snapshot")).toEqual([]);
+    expect(one.effectsOfKind("persist").filter(({ restart }) => restart !== undefined)).toEqual([]);
     one.step({ kind: "snapshot-staged", transfer: 2 });
-    expect(one.did("install-snapshot")).toEqual([{ kind: "install-snapshot", transfer: 2, index: 9 }]);
+    expect(one.effectsOfKind("install-snapshot")).toEqual([{ kind: "install-snapshot", transfer: 2, index: 9 }]);
   });
 
   it.each(["before the log begins behind it", "afterwards"] as const)(
@@ -89,9 +89,9 @@ describe("snapshots", () => {
       entries: later.slice(5),
       commit: logIndex(6),
     });
-    expect(one.did("apply")).toEqual([]);
+    expect(one.effectsOfKind("apply")).toEqual([]);
     one.step({ kind: "snapshot-installed", index: logIndex(5) });
-    expect(one.did("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([6]);
+    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([6]);
   });
 
   it("nats-server #7556: a member with a corrupt state asks for a snapshot, and doesn't lead before it has one", () => {

@@ -1,14 +1,14 @@
 import { copyBytes, VirtualTime } from "@quorate/base";
 import type { Configuration, Entry, LogIndex, MemberId } from "@quorate/raft";
-import { UNFOUNDED, type AppliedPosition } from "@quorate/state-machine";
+import { EMPTY_MEMBERSHIP, type AppliedPosition } from "@quorate/state-machine";
 import { MemoryAnchorDisk } from "../../../libs/storage/testing/memory-anchor";
 import { MemoryKeyValueStore, StorageWriteError, type LogStorage, SlottedAnchor } from "@quorate/storage";
 import { MemoryLogDisk, MemoryLogStorage } from "../../../libs/storage/testing/memory-log-storage";
 import { createLog } from "../../../libs/raft/testing/log-fixtures";
 import { LogWriterActor } from "../../../services/raft-node/src/log/log-writer-actor";
 import type { LogWriterReport } from "../../../services/raft-node/src/messages/log-writer-messages";
-import { AnchorKeeper } from "../../../services/raft-node/src/log/anchor-keeper";
-import { anchorFindings } from "../../../services/raft-node/src/log/log-end";
+import { AnchorWriter } from "../../../services/raft-node/src/log/anchor-keeper";
+import { lookUpAnchor } from "../../../services/raft-node/src/log/log-end";
 import { decideStart, type StartDecision } from "../../../services/raft-node/src/startup/start-up";
 import { linesWith, RaftScene } from "./raft-scenario";
 
@@ -47,20 +47,20 @@ class LogBench {
   /** Cuts the power. A broken disk also loses some synced writes. */
   crash(rotten = 0): void {
     this.disk.crash(0);
-    this.disk.rot(rotten);
+    this.disk.loseSyncs(rotten);
   }
 
   /** Starts the member with the data on its disks. @returns Its decision, and the end of its log. */
   restart(): StartDecision & { readonly last: number } {
     const log = MemoryLogStorage.open(this.disk);
-    const anchor = anchorFindings(SlottedAnchor.open(this.anchorDisk), log);
+    const anchor = lookUpAnchor(SlottedAnchor.open(this.anchorDisk), log);
     const position = { index: 0, term: 0 } as AppliedPosition; // nothing was applied
-    const decision = decideStart("here", { start: log.start, anchor, position, membership: UNFOUNDED });
-    this.#actor = this.#begin(log, decision.promised);
+    const decision = decideStart("here", { start: log.start, anchor, position, membership: EMPTY_MEMBERSHIP });
+    this.#actor = this.#begin(log, decision.repairTarget);
     return { ...decision, last: log.last.at.index };
   }
 
-  #begin(storage: LogStorage, promised: StartDecision["promised"]): LogWriterActor {
+  #begin(storage: LogStorage, promised: StartDecision["repairTarget"]): LogWriterActor {
     const clock = this.#time;
     const options = { lagMsMax: 100, lagEntriesMax: 1000, strict: false };
     const kept = SlottedAnchor.open(this.anchorDisk);
@@ -68,13 +68,13 @@ class LogBench {
       { compactionEntriesMax: 100, compactionPauseMs: 10 },
       {
         storage,
-        anchor: new AnchorKeeper(options, { anchor: kept, storage, clock }),
+        anchor: new AnchorWriter(options, { anchor: kept, storage, clock }),
         reports: { tell: (report) => this.reports.push(report) },
         clock,
       },
     );
     const { hardState } = storage.start;
-    actor.receive({ kind: "begin", incarnation: storage.start.incarnation, hardState, promised });
+    actor.receive({ kind: "begin", incarnation: storage.start.incarnation, hardState, repairTarget: promised });
     return actor;
   }
 }
@@ -131,7 +131,7 @@ describe("the log on disk", () => {
     bench.crash(2);
     const decision = bench.restart();
     expect(decision.last).toBeLessThan(5);
-    expect(decision.promised).toMatchObject({ at: { term: 1, index: 5 } });
+    expect(decision.repairTarget).toMatchObject({ at: { term: 1, index: 5 } });
   });
 
   it("nats-server #7587: a member remembers the shortened log at later starts until it is repaired", () => {
@@ -141,10 +141,10 @@ describe("the log on disk", () => {
     const { last } = bench.restart();
     for (const entry of log.slice(last, 4)) bench.write([entry]); // its leader has sent some of them
     bench.crash();
-    expect(bench.restart()).toMatchObject({ last: 4, promised: { at: { index: 5 } } });
+    expect(bench.restart()).toMatchObject({ last: 4, repairTarget: { at: { index: 5 } } });
     bench.write(log.slice(4));
     bench.crash();
-    expect(bench.restart()).toMatchObject({ last: 5, promised: undefined });
+    expect(bench.restart()).toMatchObject({ last: 5, repairTarget: undefined });
   });
 
   it("nats-server #7038: an emptied directory isn't treated as one of a new member", () => {
@@ -152,14 +152,14 @@ describe("the log on disk", () => {
     bench.write(log);
     // The log is new, as after a change of the disk. The anchor has the member's promises.
     const empty = MemoryLogStorage.create(new MemoryLogDisk(), { identity, configuration: THREE });
-    const anchor = anchorFindings(SlottedAnchor.open(bench.anchorDisk), empty);
+    const anchor = lookUpAnchor(SlottedAnchor.open(bench.anchorDisk), empty);
     const position = { index: 0, term: 0 } as AppliedPosition;
-    const decision = decideStart("here", { start: empty.start, anchor, position, membership: UNFOUNDED });
-    expect(decision.promised).toMatchObject({ at: { index: 5 } });
+    const decision = decideStart("here", { start: empty.start, anchor, position, membership: EMPTY_MEMBERSHIP });
+    expect(decision.repairTarget).toMatchObject({ at: { index: 5 } });
     // A log that once had an anchor is refused without it.
     const none = { record: undefined, corruptSlots: 0, inLog: undefined };
     const start = { ...empty.start, anchored: true };
-    expect(() => decideStart("here", { start, anchor: none, position, membership: UNFOUNDED })).toThrow(
+    expect(() => decideStart("here", { start, anchor: none, position, membership: EMPTY_MEMBERSHIP })).toThrow(
       /anchor/,
     );
   });

@@ -7,7 +7,7 @@ import { CallError, EtcdClient } from "../../harness/etcd-client";
 import { NotInTimeError } from "../../harness/eventually";
 import { ObjectStore, type StoredObject } from "./kubernetes/object-store";
 import { WatchCache } from "./kubernetes/watch-cache";
-import { generationOf, write, type Acknowledged, type ApiServer } from "./kubernetes/writers";
+import { generationOf, write, type AcknowledgedObjectWrite, type ApiServer } from "./kubernetes/writers";
 
 const OBJECTS = 60;
 const PAGE = 25;
@@ -22,7 +22,7 @@ interface List {
 /** Simulates Kubernetes API servers, one at each gateway. Their writes are guarded by revisions from watch caches, which restart when their stream ends. They also read paginated lists. Calls may fail at any time. At the end all responses are compared with the store's log. */
 export class ApiServerLoad {
   readonly #names: readonly string[];
-  readonly #acknowledged: Acknowledged[] = [];
+  readonly #acknowledged: AcknowledgedObjectWrite[] = [];
   readonly #lists: List[] = [];
   readonly #caches: WatchCache[] = [];
   readonly #clients: EtcdClient[] = [];
@@ -54,7 +54,7 @@ export class ApiServerLoad {
   }
 
   /** The number of watch caches that were started, including restarts. */
-  get cachesBegun(): number {
+  get cachesStarted(): number {
     return this.#caches.length;
   }
 

@@ -79,7 +79,7 @@ export class ClusterHistory implements AsyncDisposable {
 
   /** The number of watch streams that ended early. */
   get watchesBroken(): number {
-    return this.#watchers.reduce((sum, { broken }) => sum + broken, 0);
+    return this.#watchers.reduce((sum, { endedStreams: broken }) => sum + broken, 0);
   }
 
   /** Starts a load on its own keys. All lists share one prefix up to the first slash. */
@@ -125,7 +125,7 @@ export class ClusterHistory implements AsyncDisposable {
    * Waits until all members have the same revision, then reads the history, unless it is compacted, the contents, and a
    * hash from each gateway's member. No calls may be running.
    */
-  async collected(): Promise<RecordedRun> {
+  async collectRun(): Promise<RecordedRun> {
     const [state] = await settledMemberStates(this.cluster, WITHIN_MS);
     const { revision } = state!;
     for (const watcher of this.#watchers) {

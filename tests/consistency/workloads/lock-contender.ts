@@ -3,7 +3,7 @@ import { ClaimLostError, operation, QuorateError, type HeldLock, type QuorateCli
 import type { Change } from "../checkers/history";
 
 /** The value of a counter that a lock protects, with the fencing token of its last writer. */
-export interface Count {
+export interface LockedCounter {
   readonly count: number;
   readonly token: number;
 }
@@ -38,7 +38,7 @@ export class LockContender {
         await using lock = await this.client.mutex(this.names.lock, { ttlSeconds: 3 }).lock();
         this.tokens.push(lock.fencingToken);
         for (let step = 0; step < 3 && lock.isHeld; step += 1)
-          await countOnce(this.client, lock, this.names.value);
+          await incrementUnderLock(this.client, lock, this.names.value);
       } catch (error) {
         // An increment with an unknown outcome is not repeated. After the unlock its guard refuses it.
         if (!isOutage(error)) throw error;
@@ -48,9 +48,9 @@ export class LockContender {
 }
 
 /** Adds one to the count at `key`, unless the lock was lost. */
-export async function countOnce(client: QuorateClient, lock: HeldLock, key: string): Promise<void> {
-  const current = (await client.get(key))?.json() as Count | undefined;
-  const next: Count = { count: (current?.count ?? 0) + 1, token: lock.fencingToken };
+export async function incrementUnderLock(client: QuorateClient, lock: HeldLock, key: string): Promise<void> {
+  const current = (await client.get(key))?.json() as LockedCounter | undefined;
+  const next: LockedCounter = { count: (current?.count ?? 0) + 1, token: lock.fencingToken };
   await client
     .txn()
     .if(lock.guard)
@@ -67,7 +67,7 @@ export function isOutage(error: unknown): boolean {
 /** Finds lost updates, and writes by a client that had lost the lock. */
 export function countViolations(log: readonly Change[], { value }: LockNames): string[] {
   const counts = log.flatMap((change) =>
-    change.key === value && change.value !== undefined ? [JSON.parse(change.value) as Count] : [],
+    change.key === value && change.value !== undefined ? [JSON.parse(change.value) as LockedCounter] : [],
   );
   return counts.flatMap(({ count, token }, index) => [
     ...(count === index + 1 ? [] : [`count ${count} stands at ${index + 1}: an update was lost`]),

@@ -1,18 +1,18 @@
 import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/base";
 
 import type { StoreRequest, StoreResult, TxnStep, Version } from "../checkers/history";
-import { parseList, listText } from "../checkers/list-append/list-transactions";
+import { parseList, formatList } from "../checkers/list-append/list-transactions";
 
 /** The kind of workload: requests for one key at a time, for several keys, or transactions on lists. */
 export type Mix = "register" | "txn" | "list-append";
 
 /** A client's knowledge of the store: the last response for each key. */
-export type Seen = ReadonlyMap<string, Version | undefined>;
+export type LastRead = ReadonlyMap<string, Version | undefined>;
 
 /** The input for a random request: a name that makes its values unique, and what the client has last read. */
 export interface RequestContext {
   readonly name: string;
-  readonly seen: Seen;
+  readonly seen: LastRead;
 }
 
 /** Returns a random next request for a client. */
@@ -39,7 +39,7 @@ export function randomRequest(
 }
 
 /** Returns a random operation on two keys. */
-function pairRequest(prng: Prng, key: string, other: string, name: string, seen: Seen): StoreRequest {
+function pairRequest(prng: Prng, key: string, other: string, name: string, seen: LastRead): StoreRequest {
   if (randomChance(prng, 0.4))
     return { kind: "range", key: key < other ? key : other, rangeEnd: `${key < other ? other : key}\0` };
   if (randomChance(prng, 0.1)) return { kind: "delete", key, rangeEnd: `${key}\0` };
@@ -61,13 +61,13 @@ function pairRequest(prng: Prng, key: string, other: string, name: string, seen:
 }
 
 /** Returns a random transaction that reads some lists, and appends to some if they are unchanged. */
-function listRequest(prng: Prng, keys: readonly string[], name: string, seen: Seen): StoreRequest {
+function listRequest(prng: Prng, keys: readonly string[], name: string, seen: LastRead): StoreRequest {
   const chosen = [...new Set([randomPick(prng, keys), randomPick(prng, keys)])];
   const reads = chosen.map((key): TxnStep => ({ kind: "range", key }));
   const written = randomChance(prng, 0.3) ? [] : chosen.filter(() => randomChance(prng, 0.7));
   const puts = written.map((key): TxnStep => {
     const added = Array.from({ length: randomInteger(prng, 1, 2) }, (_, index) => `${name}.${index}`);
-    return { kind: "put", key, value: listText([...parseList(seen.get(key)?.value ?? ""), ...added]) };
+    return { kind: "put", key, value: formatList([...parseList(seen.get(key)?.value ?? ""), ...added]) };
   });
   return {
     kind: "txn",

@@ -26,7 +26,7 @@ export class RecordedWatcher {
   #watch: EtcdWatch;
   #progressRequestedAt = 0;
   /** The number of streams that have ended. */
-  broken = 0;
+  endedStreams = 0;
 
   /** @param onRevision Called once for each revision, in order. */
   constructor(
@@ -58,7 +58,7 @@ export class RecordedWatcher {
 
   #checkStream(): void {
     if (this.#watch.ended !== undefined) {
-      this.broken += 1;
+      this.endedStreams += 1;
       this.#watch.close();
       this.#watch = this.#open(this.revision + 1);
     } else if (performance.now() - this.#progressRequestedAt > PROGRESS_MS) {

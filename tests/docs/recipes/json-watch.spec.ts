@@ -82,8 +82,8 @@ describe("watches over NATS", () => {
       const leader = await leaderOf(cluster, RECOVERY_MS);
       for (const name of ["fanout1", "fanout2", leader, "broker1"]) {
         const before = heard.length;
-        await cluster.tell("kill", name);
-        await cluster.tell("start", name);
+        await cluster.control("kill", name);
+        await cluster.control("start", name);
         await eventually(
           `events after ${name} was killed`,
           { withinMs: RECOVERY_MS },

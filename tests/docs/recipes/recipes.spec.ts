@@ -83,10 +83,10 @@ describe("the recipes", () => {
       const first = leading()!;
       await first.kill();
       const jobs = enqueue(Array.from({ length: 30 }, (_, at) => at + 1));
-      await cluster.tell("kill", "gateway1");
-      await cluster.tell("start", "gateway1");
-      await cluster.tell("kill", "broker1");
-      await cluster.tell("start", "broker1");
+      await cluster.control("kill", "gateway1");
+      await cluster.control("start", "gateway1");
+      await cluster.control("kill", "broker1");
+      await cluster.control("start", "broker1");
       await jobs;
       await eventually("the cluster to take writes", { withinMs: RECOVERY_MS }, async () => {
         await client.put("config/colour", "blue");

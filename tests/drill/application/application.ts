@@ -8,8 +8,8 @@ import { Instance } from "./instance";
 import { KEYS } from "./keys";
 import { Ledger } from "./ledger";
 import { probeLibrary } from "./probe";
-import { Progress, type Part } from "./progress";
-import { CALM_MS } from "./waits";
+import { Progress, type ApplicationPart } from "./progress";
+import { STABLE_MS } from "./waits";
 
 /**
  * The time in which every part of the application must work again, after a fault or the operator's last step. etcd's Go client needs 16 s
@@ -73,12 +73,12 @@ export class Application {
   }
 
   /** Waits until each part has succeeded again, and loses no more calls. @returns A finding for each part that has not done so in time. */
-  async stalledParts(parts: readonly Part[] = this.progress.parts): Promise<string[]> {
+  async stalledParts(parts: readonly ApplicationPart[] = this.progress.parts): Promise<string[]> {
     const from = performance.now();
-    const stalled = (): Part[] =>
+    const stalled = (): ApplicationPart[] =>
       parts.filter(
         ({ successes, lastFailedAt }) =>
-          (successes.at(-SUCCESSES_NEEDED) ?? 0) < from || performance.now() - lastFailedAt < CALM_MS,
+          (successes.at(-SUCCESSES_NEEDED) ?? 0) < from || performance.now() - lastFailedAt < STABLE_MS,
       );
     await eventually(
       "the application to work",

@@ -6,7 +6,7 @@ import { clientFlags, clientTls } from "../../harness/certificate-directory";
 import { EtcdClient } from "../../harness/etcd-client";
 import { KEYS } from "./keys";
 import type { Ledger } from "./ledger";
-import { Deliveries, type Part, type Progress } from "./progress";
+import { Deliveries, type ApplicationPart, type Progress } from "./progress";
 
 const PUT_MS = 2000;
 /** In addition to the pause of a calm `WriteLoad`. Six members share two cores. */
@@ -28,7 +28,7 @@ export interface WatchLine {
  */
 export class EtcdInstance {
   readonly puts: WriteLoad;
-  readonly parts: readonly Part[];
+  readonly parts: readonly ApplicationPart[];
 
   /** The key of the lock that the session holds. */
   sessionKey: string | undefined;
@@ -95,7 +95,7 @@ export class EtcdInstance {
   }
 
   /** Returns a client that records its puts, and fails over to the next address after each failure. */
-  #writer(part: Part, watch: Deliveries, ledger: Ledger): WritingClient {
+  #writer(part: ApplicationPart, watch: Deliveries, ledger: Ledger): WritingClient {
     let failures = 0;
     const client = (): EtcdClient => this.#clients[failures % this.#clients.length]!;
     return {

@@ -120,7 +120,7 @@ export class ExtraClients implements AsyncDisposable {
     let isLocked = false;
     run(["lock", KEYS.held + name], (line) => {
       isLocked ||= line.startsWith(KEYS.held);
-      if (line.includes("session expired")) progress.lose(`the session of ${name}`);
+      if (line.includes("session expired")) progress.recordLoss(`the session of ${name}`);
     });
     await eventually(`${name} to hold its lock`, WAIT, () => isLocked);
   }

@@ -1,10 +1,10 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { prefix, type Informer, type QuorateClient, type Session } from "@quorate/client";
 
-import { countOnce, isOutage, type Count } from "../../consistency/workloads/lock-contender";
+import { incrementUnderLock, isOutage, type LockedCounter } from "../../consistency/workloads/lock-contender";
 import { KEYS } from "./keys";
 import type { Ledger } from "./ledger";
-import { Deliveries, type Part, type Progress } from "./progress";
+import { Deliveries, type ApplicationPart, type Progress } from "./progress";
 
 /** The pause between two steps of each loop. It leaves CPU time for the cluster. */
 const STEP_EVERY_MS = 700;
@@ -50,11 +50,11 @@ export class Instance {
     this.#repeat("lock", () => this.#incrementCounter());
   }
 
-  #part(name: string): Part {
+  #part(name: string): ApplicationPart {
     return this.progress.add(`${name} of ${this.name}`);
   }
 
-  #run(part: Part, work: Promise<unknown>): void {
+  #run(part: ApplicationPart, work: Promise<unknown>): void {
     work.then(
       () => part.fail("has ended"),
       (error: unknown) => part.fail(`has ended: ${String(error)}`),
@@ -97,7 +97,7 @@ export class Instance {
     if (this.#session?.lost.aborted !== false)
       this.#session = this.progress.trackLoss(`the session of ${this.name}`, await this.client.session());
     await using lock = await this.#session.mutex(KEYS.lock).lock();
-    await countOnce(this.client, lock, KEYS.count);
+    await incrementUnderLock(this.client, lock, KEYS.count);
   }
 
   async #listen(receipts: Deliveries): Promise<void> {
@@ -111,7 +111,7 @@ export class Instance {
         event.new.modRevision < event.old.modRevision
       )
         continue;
-      const [before, after] = [event.old, event.new].map(({ value }) => (JSON.parse(value) as Count).token);
+      const [before, after] = [event.old, event.new].map(({ value }) => (JSON.parse(value) as LockedCounter).token);
       if (after! < before!) this.violations.push(`lock: the fencing token ${after} wrote after ${before}`);
     }
   }

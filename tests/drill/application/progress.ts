@@ -10,20 +10,20 @@ export interface Call {
 
 /** Records the calls of each part of the application, and the locks, sessions and jobs that it has lost. */
 export class Progress {
-  readonly parts: Part[] = [];
+  readonly parts: ApplicationPart[] = [];
   /** The locks, sessions and jobs that were lost while a client held them. */
   readonly losses: { readonly what: string; readonly at: number }[] = [];
 
   /** True while the clients are being closed. That ends their locks, sessions and jobs, which is no loss. */
   isClosing = false;
 
-  add(name: string): Part {
-    const part = new Part(name);
+  add(name: string): ApplicationPart {
+    const part = new ApplicationPart(name);
     this.parts.push(part);
     return part;
   }
 
-  lose(what: string): void {
+  recordLoss(what: string): void {
     if (this.isClosing) return;
     this.losses.push({ what, at: performance.now() });
     logToJournal(`Lost ${what}`);
@@ -31,13 +31,13 @@ export class Progress {
 
   /** Returns a lock, session or job, and records if it gets lost. */
   trackLoss<Held extends { readonly lost: AbortSignal }>(what: string, held: Held): Held {
-    held.lost.addEventListener("abort", () => this.lose(what));
+    held.lost.addEventListener("abort", () => this.recordLoss(what));
     return held;
   }
 }
 
 /** One activity of the application, such as a writer, a watcher or a worker, with its recorded calls. */
-export class Part {
+export class ApplicationPart {
   /** The calls in the order in which they began, except for those of {@link Deliveries}, which never fail. */
   readonly calls: Call[] = [];
   readonly successes: number[] = [];
@@ -84,7 +84,7 @@ export class Deliveries {
   readonly #arrived = new Set<number>();
   #arrivedUpTo = -Infinity;
 
-  constructor(readonly part: Part) {}
+  constructor(readonly part: ApplicationPart) {}
 
   expect(write: number): void {
     if (write <= this.#arrivedUpTo || this.#arrived.has(write)) return;

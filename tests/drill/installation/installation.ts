@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 
-import type { Finished } from "../../harness/child-process";
+import type { ProcessResult } from "../../harness/child-process";
 import { Operator, type OperatedCluster } from "../../harness/operator";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import type { Topology } from "../table";
@@ -99,9 +99,9 @@ export abstract class Installation implements OperatedCluster {
     );
   }
 
-  async found(): Promise<void> {
+  async bootstrap(): Promise<void> {
     await this.profile.allowSecrets(this.cluster, this.secretKinds, [this.secretGeneration]);
-    this.profile.handOutSecrets(this.secretKinds, this.secretGeneration);
+    this.profile.distributeSecrets(this.secretKinds, this.secretGeneration);
     this.boot(this.voters);
     await this.operator.enableUsers(this.voters[0]!.name);
     this.boot(this.standbys);
@@ -153,7 +153,7 @@ export abstract class Installation implements OperatedCluster {
     this.secretGeneration += 1;
     const next = this.secretGeneration;
     await this.#admitSecrets([old, next]);
-    this.profile.handOutSecrets(this.secretKinds, next);
+    this.profile.distributeSecrets(this.secretKinds, next);
     await this.#admitSecrets([next]);
   }
 
@@ -173,7 +173,7 @@ export abstract class Installation implements OperatedCluster {
     await this.operator.untilDoctor(
       this.voters[0]!.name,
       "find full health",
-      ({ exitCode, reserve }) => exitCode === 0 && reserve === 1,
+      ({ exitCode, faultTolerance: reserve }) => exitCode === 0 && reserve === 1,
     );
   }
 
@@ -235,7 +235,7 @@ export function parseKeptRevision(output: string): number {
   return Math.min(...[...losses].map(([, revision]) => Number(revision)));
 }
 
-function checkedOutput(args: readonly string[], { exitCode, stdout, stderr }: Finished): string {
+function checkedOutput(args: readonly string[], { exitCode, stdout, stderr }: ProcessResult): string {
   // The drill keeps the output of this process beside the logs.
   process.stdout.write(`${new Date().toISOString()} $ quorate ${args.join(" ")}\n${stdout}${stderr}`);
   if (exitCode !== 0) throw new Error(`\`quorate ${args.join(" ")}\` failed with ${exitCode}: ${stderr}`);

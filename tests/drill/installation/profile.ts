@@ -126,7 +126,7 @@ export class Profile {
     await succeed(nodeExecutable, [serviceMain("quorate"), ...args]);
   }
 
-  handOutSecrets(kinds: readonly SecretKind[], generation: number): void {
+  distributeSecrets(kinds: readonly SecretKind[], generation: number): void {
     for (const kind of kinds)
       copyFileSync(this.path("broker", "credentials", `${kind}-g${generation}.nkey`), this.secretOf(kind));
   }

@@ -37,7 +37,7 @@ export async function busiestLink(installation: Installation, service: Service):
 async function linksOf(installation: Installation, service: Service): Promise<Link[]> {
   const links: Link[] = [];
   for (const broker of installation.brokers) {
-    const { connections } = JSON.parse(await broker.page("connz")) as Connections;
+    const { connections } = JSON.parse(await broker.fetchMonitoring("connz")) as Connections;
     for (const unit of installation.unitsOn(installation.machines, service))
       for (const { cid, ip, name, in_msgs: sent } of connections)
         if (ip === unit.machine.ip && name?.includes(service) === true)

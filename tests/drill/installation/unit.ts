@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { freeze } from "@quorate/testing";
 
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { brokerOf, processTree } from "../../harness/process-tree";
 import type { Host } from "../../faults/networks/test-network";
 
@@ -36,7 +36,7 @@ const SURVIVED_BUG = /.*has met a bug.*/g;
 export class Unit {
   readonly name: string;
   readonly #logPath: string;
-  readonly #process: KeptProcess;
+  readonly #process: ManagedProcess;
   #logOffset = 0;
 
   /** @param command Called at each start, since the operator changes settings and installs builds. */
@@ -47,7 +47,7 @@ export class Unit {
   ) {
     this.name = `${service}@${machine.name}`;
     this.#logPath = `${machine.disk}.${service}.log`;
-    this.#process = new KeptProcess({ command: [], logPath: this.#logPath });
+    this.#process = new ManagedProcess({ command: [], logPath: this.#logPath });
   }
 
   get log(): string {
@@ -101,7 +101,7 @@ export class Unit {
 
   /** @throws {Error} The service isn't ready. The message has its reason. */
   async checkReady(): Promise<true> {
-    await this.page(this.service === "nats-server" ? "healthz" : "readyz");
+    await this.fetchMonitoring(this.service === "nats-server" ? "healthz" : "readyz");
     return true;
   }
 
@@ -110,7 +110,7 @@ export class Unit {
    *
    * @throws {Error} Its status isn't OK.
    */
-  async page(path: string): Promise<string> {
+  async fetchMonitoring(path: string): Promise<string> {
     const response = await fetch(`http://${this.machine.ip}:${HEALTH_PORTS[this.service]}/${path}`, {
       signal: AbortSignal.timeout(PROBE_MS),
     });
@@ -124,7 +124,7 @@ export class Unit {
     const lines = this.log.slice(this.#logOffset);
     this.#logOffset += lines.length;
     return [
-      ...this.#process.ownExits.splice(0).map((code) => `${this.name} exited with ${code ?? "a signal"}`),
+      ...this.#process.unrequestedExits.splice(0).map((code) => `${this.name} exited with ${code ?? "a signal"}`),
       ...(lines.match(SURVIVED_BUG) ?? []).map((line) => `${this.name} logged ${line}`),
     ];
   }

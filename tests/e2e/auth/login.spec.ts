@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { AccessError, exactly, prefix, QuorateClient } from "@quorate/client";
-import { CapturedOutput, killAndWait, run, type Finished } from "../../harness/child-process";
+import { CapturedOutput, killAndWait, run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -23,7 +23,7 @@ describe("users of the client library and the command line", () => {
     });
 
   /** Reaches the cluster at its client address. */
-  const quorate = (args: readonly string[], environment: Record<string, string> = {}): Promise<Finished> =>
+  const quorate = (args: readonly string[], environment: Record<string, string> = {}): Promise<ProcessResult> =>
     run(nodeExecutable, [serviceMain("quorate"), ...args, "--endpoints", members.planOf("m1").address], {
       environment,
       timeoutMs: 30_000,

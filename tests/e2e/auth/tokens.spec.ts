@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { QuorateClient } from "@quorate/client";
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller, type HttpResponse } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
@@ -12,7 +12,7 @@ const COPY_TTL_MS = 3000;
 /** bcrypt of "newpw", in base64. */
 const HASH = Buffer.from("$2b$04$pFMez7gyh.dibV8wBzoNsuPPOfChGs0G3Kh2ypaSDgz7C6Z1ByyY2").toString("base64");
 
-const quorate = (...args: readonly string[]): Promise<Finished> =>
+const quorate = (...args: readonly string[]): Promise<ProcessResult> =>
   run(nodeExecutable, [serviceMain("quorate"), ...args], { timeoutMs: 60_000 });
 
 function post(address: string, path: string, body: object, token?: string): Promise<HttpResponse> {

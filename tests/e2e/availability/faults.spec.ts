@@ -27,7 +27,7 @@ describe("a cluster of three members", () => {
     const load = scene.load("leader-killed/", 32);
     await load.untilAcknowledged(200, recoveryMaxMs);
     const leader = await leaderOf(cluster, recoveryMaxMs);
-    await cluster.tell("kill", leader);
+    await cluster.control("kill", leader);
     await load.untilAcknowledged(200, recoveryMaxMs);
     await load.stop();
     report("leader killed", load);
@@ -35,7 +35,7 @@ describe("a cluster of three members", () => {
     expect(await load.violations()).toEqual([]);
     expect(await leaderOf(cluster, recoveryMaxMs)).not.toBe(leader);
     expect(unexpected(load)).toEqual([]);
-    await cluster.tell("start", leader);
+    await cluster.control("start", leader);
     await scene.expectAllAlike();
   }, 90_000);
 
@@ -45,12 +45,12 @@ describe("a cluster of three members", () => {
     const leader = await leaderOf(cluster, recoveryMaxMs);
     const load = scene.load("leader-paused/", 8);
     await load.untilAcknowledged(100, recoveryMaxMs);
-    await cluster.tell("pause", leader);
+    await cluster.control("pause", leader);
     await load.untilAcknowledged(100, recoveryMaxMs);
     await eventually("a write without the paused member", { withinMs: recoveryMaxMs }, () =>
       client.put({ key, value: Buffer.from("after") }),
     );
-    await cluster.tell("resume", leader);
+    await cluster.control("resume", leader);
     const reads = await Promise.all(Array.from({ length: 50 }, () => client.range({ key })));
     await load.untilAcknowledged(100, recoveryMaxMs);
     await load.stop();
@@ -72,12 +72,12 @@ describe("a cluster of three members", () => {
     const http = new HttpCaller(cluster.address());
     expect((await http.get("/health")).json).toEqual({ health: "true", reason: "" });
 
-    await cluster.tell("kill", first);
+    await cluster.control("kill", first);
     await load.untilAcknowledged(100, recoveryMaxMs);
     await load.stop();
     expect(load.failed).toEqual([]);
 
-    await cluster.tell("kill", second);
+    await cluster.control("kill", second);
     const from = performance.now();
     await scene.expectNoMajority();
     const refusedAfterMs = performance.now() - from;
@@ -94,7 +94,7 @@ describe("a cluster of three members", () => {
       /^\[\+\]data_corruption ok\n\[\+\]serializable_read ok\n\[-\]linearizable_read failed: etcdserver: /,
     );
 
-    await Promise.all([first, second].map((name) => cluster.tell("start", name)));
+    await Promise.all([first, second].map((name) => cluster.control("start", name)));
     const backAfterMs = await cluster.untilWritable(recoveryMaxMs);
     await untilStatus("/readyz", 200);
     process.stderr.write(

@@ -30,11 +30,11 @@ describe("a cluster that keeps little of its log", () => {
 
   it("restores a member by a snapshot during writes, in bounded memory", async () => {
     const away = await scene.someFollower();
-    await cluster.tell("kill", away);
+    await cluster.control("kill", away);
     await scene.fill("large/", values, valueBytes);
     const load = scene.load("meanwhile/", 4);
     const from = performance.now();
-    await cluster.tell("start", away);
+    await cluster.control("start", away);
     await scene.untilSnapshot(away);
     const tookMs = performance.now() - from;
     await load.untilAcknowledged(50, recoveryMaxMs);
@@ -54,16 +54,16 @@ describe("a cluster that keeps little of its log", () => {
     const member = await scene.someFollower();
     const before = scene.snapshotsOf(member);
     const fetches = countIn(member, "fetching a snapshot");
-    await cluster.tell("kill", member);
+    await cluster.control("kill", member);
     rmSync(join(cluster.dataDir, member, "state"), { recursive: true });
-    await cluster.tell("start", member);
+    await cluster.control("start", member);
     await eventually(
       "a snapshot to be on its way",
       { withinMs: recoveryMaxMs },
       () => countIn(member, "fetching a snapshot") > fetches,
     );
-    await cluster.tell("kill", member);
-    await cluster.tell("start", member);
+    await cluster.control("kill", member);
+    await cluster.control("start", member);
     await scene.untilSnapshot(member, before);
     await scene.expectAllAlike();
     expect(cluster.logOf(member)).toContain("the state is corrupt");
@@ -71,9 +71,9 @@ describe("a cluster that keeps little of its log", () => {
 
   it("refuses to restore a member without its log", async () => {
     const member = await scene.someFollower();
-    await cluster.tell("kill", member);
+    await cluster.control("kill", member);
     rmSync(join(cluster.dataDir, member), { recursive: true });
-    await cluster.tell("start", member);
+    await cluster.control("start", member);
     await eventually("the member to be refused", { withinMs: recoveryMaxMs }, () =>
       cluster.logOf(member).includes("must not come back under its id"),
     );

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -19,7 +19,7 @@ const REFUSALS_PER_SECOND_MAX = 3;
 describe("a backup agent beside a member", () => {
   let members: MemberCluster;
   let directory: TemporaryDirectory;
-  let agent: KeptProcess | undefined;
+  let agent: ManagedProcess | undefined;
   let pages: HttpCaller;
 
   beforeAll(async () => {
@@ -60,7 +60,7 @@ describe("a backup agent beside a member", () => {
     const { natsUrl, dataDir } = members.planOf("m1");
     const [port] = await freePorts(1);
     pages = new HttpCaller(`127.0.0.1:${port}`);
-    agent = new KeptProcess({
+    agent = new ManagedProcess({
       command: [
         ...[nodeExecutable, serviceMain("backup-agent"), "--name", "beside-m1", "--cluster", members.name],
         ...["--nats-url", natsUrl, "--broker-credentials", join(dataDir, "broker/backup.nkey")],
@@ -96,7 +96,7 @@ describe("a backup agent beside a member", () => {
     await eventually("the agent to be ready", { withinMs: WITHIN_MS }, async () => {
       return (await pages.get("/readyz")).status === 200 && (await pages.get("/livez")).status === 200;
     });
-    expect(agent.ownExits).toEqual([]);
+    expect(agent.unrequestedExits).toEqual([]);
     const log = readFileSync(logPath(), "utf8");
     const seconds = (performance.now() - startedAt) / 1000;
     expect(log.split("AUTHORIZATION_VIOLATION").length - 1).toBeLessThan(REFUSALS_PER_SECOND_MAX * seconds);

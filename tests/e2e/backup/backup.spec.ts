@@ -12,10 +12,10 @@ import { join } from "node:path";
 
 import { BackupKey, BackupRepository, type Manifest, openBlobStore } from "@quorate/backup";
 
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
@@ -39,7 +39,7 @@ describe("backups of a cluster under load", () => {
   let store: string;
   let keyFile: string;
   let restored: QuorateCluster | undefined;
-  const agents: KeptProcess[] = [];
+  const agents: ManagedProcess[] = [];
 
   beforeAll(async () => {
     directory = await temporaryDirectory("backups");
@@ -66,8 +66,8 @@ describe("backups of a cluster under load", () => {
     target = store,
     schedule = "*/2 * * * * *",
     flags: readonly string[] = [],
-  ): KeptProcess {
-    const agent = new KeptProcess({
+  ): ManagedProcess {
+    const agent = new ManagedProcess({
       command: [
         ...[nodeExecutable, serviceMain("backup-agent"), "--name", name, "--cluster", FORMER],
         ...[...scene.cluster.serviceFlags, "--target", target, "--encryption-key-file", keyFile],
@@ -81,7 +81,7 @@ describe("backups of a cluster under load", () => {
     return agent;
   }
 
-  function quorate(...args: string[]): Promise<Finished> {
+  function quorate(...args: string[]): Promise<ProcessResult> {
     return run(nodeExecutable, [serviceMain("quorate"), ...args], {
       timeoutMs: 60_000,
       environment: S3_CREDENTIALS,
@@ -159,7 +159,7 @@ describe("backups of a cluster under load", () => {
 
   it("are stored in object storage and restored from it", async () => {
     const [port] = await freePorts(1);
-    const server = new KeptProcess({
+    const server = new ManagedProcess({
       command: [
         ...[
           join(repositoryRoot, "node_modules/.bin/s3rver"),
@@ -220,7 +220,7 @@ describe("backups of a cluster under load", () => {
     });
     await slow.kill();
     expect(unfinished()).toHaveLength(1);
-    const list = (): Promise<Finished> =>
+    const list = (): Promise<ProcessResult> =>
       quorate("backup", "list", "--cluster", FORMER, ...ofStore(target), "-w", "json");
     expect(await list()).toMatchObject({ exitCode: 0, stdout: "[]\n", stderr: "" });
 

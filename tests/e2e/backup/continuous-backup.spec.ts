@@ -7,7 +7,7 @@ import { prefix, QuorateClient } from "@quorate/client";
 
 import { run } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { MemberCluster, SMALL_BALLAST } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
@@ -21,7 +21,7 @@ describe("a continuous backup", () => {
   let directory: TemporaryDirectory;
   let members: MemberCluster;
   let client: QuorateClient;
-  let agent: KeptProcess;
+  let agent: ManagedProcess;
   const path = (name: string): string => join(directory.path, name);
   const dataDir = (): string => members.planOf("m1").dataDir;
   const undelete = (...args: string[]) => quorate("undelete", ...args, "--data-dir", dataDir());
@@ -30,9 +30,9 @@ describe("a continuous backup", () => {
       (await client.range(prefix(start))).keyValues.map(({ keyText, text }) => [keyText, text]),
     );
 
-  function startAgent(target: string, ...flags: string[]): KeptProcess {
+  function startAgent(target: string, ...flags: string[]): ManagedProcess {
     const command = [nodeExecutable, serviceMain("quorate"), "backup", "agent", "--data-dir", dataDir()];
-    const started = new KeptProcess({
+    const started = new ManagedProcess({
       command: [...command, "--target", path(target), ...flags],
       logPath: path(`${target}.log`),
     });

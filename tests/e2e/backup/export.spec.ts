@@ -1,6 +1,6 @@
 import { readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -12,7 +12,7 @@ const EVERYTHING = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
 const TTL_SECONDS = 3600;
 const LEASE = 0x5eed;
 
-function quorate(cluster: QuorateCluster, ...args: readonly string[]): Promise<Finished> {
+function quorate(cluster: QuorateCluster, ...args: readonly string[]): Promise<ProcessResult> {
   return run(nodeExecutable, [serviceMain("quorate"), ...args, "--data-dir", cluster.dataDir], {
     timeoutMs: 60_000,
   });

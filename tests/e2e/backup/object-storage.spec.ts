@@ -1,12 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 
-import { type Trouble, startTroubledProxy } from "../../../libs/backup/testing/troubled-proxy";
-import { run, type Finished } from "../../harness/child-process";
+import { type ProxyFault, startFaultyProxy } from "../../../libs/backup/testing/troubled-proxy";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient } from "../../harness/etcd-client";
 import { findProgram } from "../../harness/etcd-server";
 import { eventually } from "../../harness/eventually";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../../harness/object-storage";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -16,11 +16,11 @@ const WITHIN_MS = 60_000;
 /** Far below the time for which an agent waits for a server that hangs. */
 const END_MS = 20_000;
 /** A hanging request costs the agent 30 seconds, so here none hangs until the end. */
-const TROUBLES: readonly Trouble[] = ["reset", "busy", "failing", "lost", "cut"];
+const TROUBLES: readonly ProxyFault[] = ["reset", "busy", "failing", "lost", "cut"];
 /** With 1 MB each they take two parts of an upload. */
 const VALUES = Array.from({ length: 18 }, () => randomBytes(1_000_000));
 
-function quorate(...args: readonly string[]): Promise<Finished> {
+function quorate(...args: readonly string[]): Promise<ProcessResult> {
   return run(nodeExecutable, [serviceMain("quorate"), ...args], {
     timeoutMs: WITHIN_MS,
     // A command that misses the endpoint of its target must not go to Amazon.
@@ -37,7 +37,7 @@ describe("a backup agent whose object storage is in trouble", () => {
     async () => {
       await using directory = await temporaryDirectory("object-storage");
       await using storage = await startObjectStorage(MINIO);
-      await using proxy = await startTroubledProxy(storage.endpoint, TROUBLES);
+      await using proxy = await startFaultyProxy(storage.endpoint, TROUBLES);
       await using members = await MemberCluster.plan({ members: 1 });
       members.startInitialMembers();
       await members.leader();
@@ -45,7 +45,7 @@ describe("a backup agent whose object storage is in trouble", () => {
       const client = new EtcdClient({ address });
       for (const [at, value] of VALUES.entries()) await client.put({ key: Buffer.from(`${at}`), value });
 
-      const agent = new KeptProcess({
+      const agent = new ManagedProcess({
         command: [
           ...[nodeExecutable, serviceMain("quorate"), "backup", "agent", "--target"],
           ...[`s3://backups/here?endpoint=${proxy.url}`, "--cluster", members.name, "--nats-url", natsUrl],
@@ -72,13 +72,13 @@ describe("a backup agent whose object storage is in trouble", () => {
       expect(ofAgent).toMatchObject({ stderr: "", stdout: expect.stringMatching(/^\[\{/) as unknown });
 
       proxy.hang();
-      const before = proxy.seen.get("hang") ?? 0;
+      const before = proxy.faultCounts.get("hang") ?? 0;
       await client.put({ key: Buffer.from("later"), value: Buffer.from("lost") });
       client.close();
       await eventually(
         "a request to hang",
         { withinMs: WITHIN_MS },
-        () => (proxy.seen.get("hang") ?? 0) > before,
+        () => (proxy.faultCounts.get("hang") ?? 0) > before,
       );
       const ended = agent.kill("SIGTERM").then(() => "ended");
       const late = new Promise((resolve) => void setTimeout(resolve, END_MS, "still runs").unref());

@@ -1,6 +1,6 @@
 import { testCertificate, testKey } from "@quorate/testing";
 
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
@@ -26,7 +26,7 @@ describe("quorate check", () => {
     await members?.[Symbol.asyncDispose]();
   }, 30_000);
 
-  function check(...words: readonly string[]): Promise<Finished> {
+  function check(...words: readonly string[]): Promise<ProcessResult> {
     return run(nodeExecutable, [serviceMain("quorate"), "check", "--sync-ms=50", ...words], {
       timeoutMs: 60_000,
     });

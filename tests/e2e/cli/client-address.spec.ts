@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { testCertificate, testKey } from "@quorate/testing";
 
-import { CapturedOutput, killAndWait, run, type Finished } from "../../harness/child-process";
+import { CapturedOutput, killAndWait, run, type ProcessResult } from "../../harness/child-process";
 import { findProgram } from "../../harness/etcd-server";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
@@ -66,7 +66,7 @@ describe("the command line at a client address", () => {
     );
   }
 
-  function quorate(args: readonly string[], input = "", endpoints = plain): Promise<Finished> {
+  function quorate(args: readonly string[], input = "", endpoints = plain): Promise<ProcessResult> {
     const flags = args.includes("--endpoints") ? [] : ["--endpoints", endpoints];
     return run(nodeExecutable, [serviceMain("quorate"), ...flags, ...args], {
       input,
@@ -77,7 +77,7 @@ describe("the command line at a client address", () => {
   (findProgram("etcdctl") === undefined ? it.skip : it)(
     "prints what etcdctl prints",
     async () => {
-      const etcdctl = (args: readonly string[], input = ""): Promise<Finished> =>
+      const etcdctl = (args: readonly string[], input = ""): Promise<ProcessResult> =>
         run("etcdctl", args, {
           input,
           timeoutMs: WITHIN_MS,
@@ -129,7 +129,7 @@ describe("the command line at a client address", () => {
 
   it("finds the name of the cluster at a broker, and the member's secrets in its directory", async () => {
     const { natsUrl, dataDir } = cluster.planOf("m1");
-    const command = (...args: readonly string[]): Promise<Finished> =>
+    const command = (...args: readonly string[]): Promise<ProcessResult> =>
       run(nodeExecutable, [serviceMain("quorate"), ...args], { timeoutMs: WITHIN_MS });
     expect(await command("put", "found", "yes", "--nats-url", natsUrl)).toMatchObject({ stdout: "OK\n" });
     const target = join(dataDir, "../backups");

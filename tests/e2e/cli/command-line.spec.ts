@@ -11,7 +11,7 @@ import { eventually } from "../../harness/eventually";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
-import { inTerminal, Running } from "../../harness/running-command";
+import { inTerminal, RunningCommand } from "../../harness/running-command";
 import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
 const WITHIN_MS = 20_000;
@@ -56,8 +56,8 @@ describe("the command line on a cluster", () => {
     return run(nodeExecutable, argumentsOf(args), { input, timeoutMs: WITHIN_MS });
   }
 
-  function start(...args: readonly string[]): Running {
-    return new Running(spawn(nodeExecutable, argumentsOf(args), { stdio: ["ignore", "pipe", "pipe"] }));
+  function start(...args: readonly string[]): RunningCommand {
+    return new RunningCommand(spawn(nodeExecutable, argumentsOf(args), { stdio: ["ignore", "pipe", "pipe"] }));
   }
 
   function untilInLine(name: string, count: number): Promise<unknown> {
@@ -168,7 +168,7 @@ describe("the command line on a cluster", () => {
     setsid sh -c 'echo $$; exec sleep 100' &
     wait`;
 
-  async function pidsOf({ output }: Running): Promise<string[]> {
+  async function pidsOf({ output }: RunningCommand): Promise<string[]> {
     await eventually("three pids", { withinMs: WITHIN_MS }, () => /^(?:\d+\n){3}$/.test(output.stdout));
     return output.stdout.trim().split("\n");
   }
@@ -198,9 +198,9 @@ describe("the command line on a cluster", () => {
     const pids = await pidsOf(holder);
     await using stack = new AsyncDisposableStack();
     const ended = holder.end();
-    await cluster.tell("pause", "n1");
+    await cluster.control("pause", "n1");
     stack.defer(async () => {
-      await cluster.tell("resume", "n1");
+      await cluster.control("resume", "n1");
       await cluster.untilWritable(WITHIN_MS);
     });
     expect(await ended).toBe(1);

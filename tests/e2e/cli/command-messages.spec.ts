@@ -8,7 +8,7 @@ import {
   CapturedOutput,
   killAndWait,
   run,
-  type Finished,
+  type ProcessResult,
 } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { freePorts } from "../../harness/ports";
@@ -18,7 +18,7 @@ import { temporaryDirectory } from "../../harness/temporary-directory";
 
 const WITHIN_MS = 30_000;
 
-function quorate(...args: readonly string[]): Promise<Finished> {
+function quorate(...args: readonly string[]): Promise<ProcessResult> {
   return run(nodeExecutable, [serviceMain("quorate"), ...args], { timeoutMs: WITHIN_MS });
 }
 
@@ -32,8 +32,8 @@ describe("a command that fails", () => {
       stderr: expect.stringContaining(`These clusters do: ${cluster.name}. Choose one with --cluster.`),
     });
 
-    await cluster.tell("kill", "n2");
-    await cluster.tell("kill", "n3");
+    await cluster.control("kill", "n2");
+    await cluster.control("kill", "n3");
     const own = ["--cluster", cluster.name, ...at];
     const noMajority = "has no leader, because a majority of its voters doesn't run";
     expect(await quorate("get", "a", ...own)).toMatchObject({

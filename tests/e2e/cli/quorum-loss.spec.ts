@@ -5,7 +5,7 @@ import { PassThrough } from "node:stream";
 import type { Command } from "commander";
 
 import { quorateProgram } from "../../../services/quorate/src/program";
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -20,7 +20,7 @@ describe("the command line without a majority", () => {
   let left: string;
   let address: string;
 
-  const quorate = (...words: readonly string[]): Promise<Finished> =>
+  const quorate = (...words: readonly string[]): Promise<ProcessResult> =>
     run(nodeExecutable, [serviceMain("quorate"), ...words, "--endpoints", address], { timeoutMs: 30_000 });
   const post = (path: string, body: object, token = "", headers = {}): Promise<Response> =>
     fetch(`http://${address}/v3/${path}`, {

@@ -5,16 +5,16 @@ import { dirname, join } from "node:path";
 
 import { readSources } from "@quorate/raft-node";
 
-import { run, succeed, type Finished } from "../../harness/child-process";
+import { run, succeed, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 
 const NOBODY = 65534;
 const WITHIN = { withinMs: 90_000 };
 
-function quorate(...words: readonly string[]): Promise<Finished> {
+function quorate(...words: readonly string[]): Promise<ProcessResult> {
   return run(nodeExecutable, [serviceMain("quorate"), ...words], { timeoutMs: 90_000 });
 }
 
@@ -30,7 +30,7 @@ function quorate(...words: readonly string[]): Promise<Finished> {
       ["--data-dir", dataDir],
       ["--encryption-key-file", key],
     ];
-    const agent = new KeptProcess({
+    const agent = new ManagedProcess({
       command: [
         nodeExecutable,
         serviceMain("quorate"),

@@ -184,11 +184,11 @@ describe("two competing controllers over a cluster of real processes", () => {
     const leader = await leaderOf(cluster, convergeMaxMs);
     await declare("web", { replicas: 3, image: "web:5" });
     await declare("api", { replicas: 12, image: "api:1" });
-    await cluster.tell("kill", leader);
+    await cluster.control("kill", leader);
     await declare("web", { replicas: 6, image: "web:5" });
     await converged("web");
     await converged("api");
-    await cluster.tell("start", leader);
+    await cluster.control("start", leader);
   }, 90_000);
 
   it("keeps the pods of an unreadable declaration, and removes those of a deleted one", async () => {

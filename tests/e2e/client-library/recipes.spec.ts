@@ -8,7 +8,7 @@ import { findProgram } from "../../harness/etcd-server";
 import { eventually } from "../../harness/eventually";
 import { leaderOf } from "../../harness/member-states";
 import { QuorateCluster } from "../../harness/quorate-cluster";
-import { LockContender, type Count } from "../../consistency/workloads/lock-contender";
+import { LockContender, type LockedCounter } from "../../consistency/workloads/lock-contender";
 
 const RECOVERY_MS = 30_000;
 
@@ -33,7 +33,7 @@ describe("locks, elections, transactions and histories on a cluster of real proc
   }
 
   async function countNow(): Promise<number> {
-    return ((await client.get("count/value"))?.json() as Count | undefined)?.count ?? 0;
+    return ((await client.get("count/value"))?.json() as LockedCounter | undefined)?.count ?? 0;
   }
 
   async function untilCounted(more: number): Promise<void> {
@@ -50,17 +50,17 @@ describe("locks, elections, transactions and histories on a cluster of real proc
     await untilCounted(20);
     const leader = await leaderOf(cluster, RECOVERY_MS);
     for (const victim of [leader, "gateway1", "fanout1"]) {
-      await cluster.tell("kill", victim);
+      await cluster.control("kill", victim);
       await untilCounted(20);
-      await cluster.tell("start", victim);
+      await cluster.control("start", victim);
     }
     await untilCounted(20);
     await Promise.all(contenders.map((contender) => contender.stop()));
 
     const last = await countNow();
-    const history: Count[] = [];
+    const history: LockedCounter[] = [];
     for await (const { keyValue } of client.watch(exactly("count/value"), { fromRevision: revision + 1 })) {
-      history.push(keyValue.json() as Count);
+      history.push(keyValue.json() as LockedCounter);
       if (history.at(-1)!.count === last) break;
     }
     expect(history.map(({ count }) => count)).toEqual(history.map((_, at) => at + 1));
@@ -100,8 +100,8 @@ describe("locks, elections, transactions and histories on a cluster of real proc
     };
     await untilCountedAgain();
     for (const victim of ["gateway1", "broker1"]) {
-      await cluster.tell("kill", victim);
-      await cluster.tell("start", victim);
+      await cluster.control("kill", victim);
+      await cluster.control("start", victim);
       await untilCountedAgain();
     }
     isOver = true;
@@ -156,14 +156,14 @@ describe("locks, elections, transactions and histories on a cluster of real proc
       eventually(`"${text}" to be heard`, { withinMs: RECOVERY_MS }, () => told.at(-1) === text);
     await heard("one is ready");
     const killed = await leaderOf(cluster, RECOVERY_MS);
-    await cluster.tell("kill", killed);
+    await cluster.control("kill", killed);
     await cluster.untilWritable(RECOVERY_MS);
     expect(first.lost.aborted).toBe(false);
     await first.resign();
     const second = await campaigning;
     await heard("two");
     expect((await election.leader())?.createRevision).toBe(second.fencingToken);
-    await cluster.tell("start", killed);
+    await cluster.control("start", killed);
     await second.resign();
     abort.abort();
     await observing;

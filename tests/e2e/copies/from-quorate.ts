@@ -7,7 +7,7 @@ import { contentsOf, isMilestone, KINDS, type Contents, type Kind } from "./kind
 import { rowsOf, type Rows } from "./member-rows";
 import { EVERY_KEY, type Server } from "./server";
 import { FLAGS, KEEP_ALARMS, serverOf, type Copy, type Stage } from "./fixture";
-import { repeatable } from "../../harness/membership-change";
+import { retryableChange } from "../../harness/membership-change";
 
 /** The source after one kind has changed. */
 export interface Step extends Pick<Copy, "after" | "source"> {
@@ -121,14 +121,14 @@ export class QuorateSource implements AsyncDisposable {
     await eventually(
       "the learner to be promoted",
       WITHIN,
-      repeatable("promote", () => server.call("cluster/member/promote", { ID: `${learner}` })),
+      retryableChange("promote", () => server.call("cluster/member/promote", { ID: `${learner}` })),
     );
     await server.call("maintenance/transfer-leadership", { targetID: `${learner}` });
     const promoted = await serverOf(this.members, "m2");
     await eventually(
       "the former leader to be removed",
       WITHIN,
-      repeatable("remove", () => promoted.call("cluster/member/remove", { ID: `${leader}` })),
+      retryableChange("remove", () => promoted.call("cluster/member/remove", { ID: `${leader}` })),
     );
     await this.members.kill("m1");
     return await contentsOf(await serverOf(this.members, "m2"));

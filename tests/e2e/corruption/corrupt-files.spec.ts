@@ -1,7 +1,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { leaderOf, waitForAppliedIndex, settledMemberStates } from "../../harness/member-states";
@@ -80,7 +80,7 @@ describe("a cluster of three with corrupt disks", () => {
       await load.untilAcknowledged(50, recoveryMaxMs);
       const leader = await leaderOf(cluster, recoveryMaxMs);
       const name = victim === "leader" ? leader : await someFollower();
-      await cluster.tell("kill", name);
+      await cluster.control("kill", name);
       const saidBefore = logOf(name).length;
       hurt(dirOf(name));
       const from = performance.now();
@@ -94,7 +94,7 @@ describe("a cluster of three with corrupt disks", () => {
 
   it("refuses to start with corruption that can't be healed, and starts again with the old files", async () => {
     const name = await someFollower();
-    await cluster.tell("kill", name);
+    await cluster.control("kill", name);
     const copy = join(directory.path, "before");
     cpSync(dirOf(name), copy, { recursive: true });
     for (const [what, hurt, says] of refused) {
@@ -113,12 +113,12 @@ describe("a cluster of three with corrupt disks", () => {
 
   it("repairs a member whose log is an earlier copy, because its anchor is newer", async () => {
     const name = await someFollower();
-    await cluster.tell("kill", name);
+    await cluster.control("kill", name);
     const copy = join(directory.path, "earlier");
     cpSync(dirOf(name), copy, { recursive: true });
     await comesBack(name);
     await load.untilAcknowledged(100, recoveryMaxMs);
-    await cluster.tell("kill", name);
+    await cluster.control("kill", name);
     const saidBefore = logOf(name).length;
     putBack(copy, dirOf(name), "raft");
 
@@ -131,13 +131,13 @@ describe("a cluster of three with corrupt disks", () => {
   it("recovers all data when all three members have corruption in different places", async () => {
     await load.untilAcknowledged(50, recoveryMaxMs);
     const [first, second, third] = cluster.members as [string, string, string];
-    for (const name of cluster.members) await cluster.tell("kill", name);
+    for (const name of cluster.members) await cluster.control("kill", name);
     corruptData.logWalFlip(dirOf(first));
     corruptData.stateWalRemoved(dirOf(second));
     corruptData.anchorSlot(dirOf(third));
 
     const from = performance.now();
-    for (const name of cluster.members) await cluster.tell("start", name);
+    for (const name of cluster.members) await cluster.control("start", name);
     await cluster.untilWritable(recoveryMaxMs);
     for (const name of cluster.members) await caughtUp(name);
     figures.push(`healed in ${Math.round(performance.now() - from)} ms: all three at different places`);
@@ -163,8 +163,8 @@ describe("a cluster of three with corrupt disks", () => {
         );
       }
       await load.untilAcknowledged(50, recoveryMaxMs);
-      for (const name of cluster.members) await cluster.tell("kill", name);
-      for (const name of cluster.members) await cluster.tell("start", name);
+      for (const name of cluster.members) await cluster.control("kill", name);
+      for (const name of cluster.members) await cluster.control("start", name);
       await load.untilAcknowledged(50, recoveryMaxMs);
       for (const name of cluster.members) await caughtUp(name);
 
@@ -176,12 +176,12 @@ describe("a cluster of three with corrupt disks", () => {
   it("stops when all three members have lost the end of their logs", async () => {
     await load.stop();
     await settledMemberStates(cluster, recoveryMaxMs);
-    for (const name of cluster.members) await cluster.tell("kill", name);
+    for (const name of cluster.members) await cluster.control("kill", name);
     for (const name of cluster.members) {
       cpSync(dirOf(name), join(directory.path, `whole-${name}`), { recursive: true });
       corruptData.logWalCut(dirOf(name));
     }
-    for (const name of cluster.members) await cluster.tell("start", name);
+    for (const name of cluster.members) await cluster.control("start", name);
     for (const name of cluster.members) {
       await eventually(`${name} to be in repair mode`, { withinMs: recoveryMaxMs }, () =>
         repairs.test(logOf(name).slice(-20_000)),
@@ -190,9 +190,9 @@ describe("a cluster of three with corrupt disks", () => {
     await expect(cluster.untilWritable(haltLooksMs)).rejects.toThrow(/in vain/);
     figures.push("halted: all three without the end of their logs");
 
-    for (const name of cluster.members) await cluster.tell("kill", name);
+    for (const name of cluster.members) await cluster.control("kill", name);
     for (const name of cluster.members) putBack(join(directory.path, `whole-${name}`), dirOf(name));
-    for (const name of cluster.members) await cluster.tell("start", name);
+    for (const name of cluster.members) await cluster.control("start", name);
     await cluster.untilWritable(recoveryMaxMs);
   }, 120_000);
 
@@ -212,7 +212,7 @@ describe("a cluster of three with corrupt disks", () => {
 
   /** Starts a member under its supervisor and waits until it has the leader's present data. */
   async function comesBack(name: string): Promise<void> {
-    await cluster.tell("start", name);
+    await cluster.control("start", name);
     await caughtUp(name);
   }
 
@@ -227,7 +227,7 @@ describe("a cluster of three with corrupt disks", () => {
   }
 
   async function restart(name: string): Promise<void> {
-    await cluster.tell("kill", name);
+    await cluster.control("kill", name);
     await comesBack(name);
   }
 
@@ -237,7 +237,7 @@ describe("a cluster of three with corrupt disks", () => {
   }
 
   /** Runs the member without its supervisor until it ends. */
-  function startAlone(name: string): Promise<Finished> {
+  function startAlone(name: string): Promise<ProcessResult> {
     const [program, ...args] = cluster.process(name).command as [string, ...string[]];
     return run(program, args, { timeoutMs: 30_000 });
   }
@@ -259,13 +259,13 @@ describe("a member that is alone, with a corrupt disk", () => {
     cluster = await QuorateCluster.start({ members: 1, flags: ["--auto-heal", "off"] });
     client = new EtcdClient({ address: cluster.address() });
     memberDir = join(cluster.dataDir, "n1");
-    await cluster.tell("kill", "n1");
-    await cluster.tell("start", "n1");
+    await cluster.control("kill", "n1");
+    await cluster.control("start", "n1");
     await cluster.untilWritable(recoveryMaxMs);
     load = new WriteLoad({ prefix: "alone/", writers: 4 }, client);
     await load.untilAcknowledged(200, recoveryMaxMs);
     await load.stop();
-    await cluster.tell("kill", "n1");
+    await cluster.control("kill", "n1");
     cpSync(memberDir, copy, { recursive: true });
   }, 120_000);
 

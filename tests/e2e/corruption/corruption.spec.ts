@@ -40,9 +40,9 @@ describe("a member with corrupt data", () => {
     await bench.client.put({ key: Buffer.from("damaged"), value });
     const victim = await bench.someFollower();
     await bench.restartedTwice(victim); // the second start moves everything into tables
-    await cluster.tell("kill", victim);
+    await cluster.control("kill", victim);
     flipIn(join(bench.dataDirOf(victim), "state"), value.subarray(1000, 1032));
-    await cluster.tell("start", victim);
+    await cluster.control("start", victim);
 
     await bench.fencedAndAlarmed(victim, /database in .*state is corrupt/);
     await bench.recovered(victim);
@@ -57,7 +57,7 @@ describe("a member with corrupt data", () => {
       await bench.client.put({ key: Buffer.from(`early-${n}`), value });
     const victim = await bench.someFollower();
     await bench.restartedTwice(victim);
-    await cluster.tell("kill", victim);
+    await cluster.control("kill", victim);
     for (const value of [values[0]!, values.at(-1)!])
       flipIn(join(bench.dataDirOf(victim), "state"), value.subarray(1000, 1032));
     expect((await bench.startByHand(victim, "--scrub-interval", "1s")).exitCode).toBe(FENCED);
@@ -77,11 +77,11 @@ describe("a member with corrupt data", () => {
 
   it("is fenced when its state can't be opened", async () => {
     const victim = await bench.someFollower();
-    await bench.cluster.tell("kill", victim);
+    await bench.cluster.control("kill", victim);
     writeFileSync(join(bench.dataDirOf(victim), "state", "CURRENT"), "MANIFEST-that-is-not-there\n");
     // The member must end at once. Otherwise a supervisor would restart it while an operator repairs it.
     expect((await bench.startByHand(victim)).exitCode).toBe(FENCED);
-    await bench.cluster.tell("start", victim);
+    await bench.cluster.control("start", victim);
 
     await bench.fencedAndAlarmed(victim, /database in .*state is corrupt/);
     await bench.recovered(victim);
@@ -151,8 +151,8 @@ class CorruptionBench implements AsyncDisposable {
 
   async restartedTwice(name: string): Promise<void> {
     for (let times = 0; times < 2; times += 1) {
-      await this.cluster.tell("kill", name);
-      await this.cluster.tell("start", name);
+      await this.cluster.control("kill", name);
+      await this.cluster.control("start", name);
       await settledMemberStates(this.cluster, recoveryMaxMs);
     }
   }
@@ -163,7 +163,7 @@ class CorruptionBench implements AsyncDisposable {
     change: (batch: ReturnType<RocksKeyValueStore<StateColumn>["batch"]>) => void,
   ): Promise<void> {
     await settledMemberStates(this.cluster, recoveryMaxMs);
-    await this.cluster.tell("kill", name);
+    await this.cluster.control("kill", name);
     {
       await using store = await RocksKeyValueStore.open<StateColumn>({
         directory: join(this.dataDirOf(name), "state"),
@@ -174,7 +174,7 @@ class CorruptionBench implements AsyncDisposable {
       change(batch);
       batch.write({ sync: true });
     }
-    await this.cluster.tell("start", name);
+    await this.cluster.control("start", name);
   }
 
   /**
@@ -214,7 +214,7 @@ class CorruptionBench implements AsyncDisposable {
   async recovered(name: string): Promise<void> {
     const { exitCode, stderr } = await quorate("member", "recover", "--data-dir", this.dataDirOf(name));
     expect({ exitCode, stderr }).toEqual({ exitCode: 0, stderr: "" });
-    await this.cluster.tell("start", name);
+    await this.cluster.control("start", name);
     await eventually(
       "the alarm to go",
       { withinMs: recoveryMaxMs },

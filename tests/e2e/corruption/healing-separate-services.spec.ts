@@ -15,9 +15,9 @@ it("a member of `quorate dev` whose directory is deleted comes back, and its gat
   try {
     await client.put({ key, value: Buffer.from("yes") });
     const before = cluster.process("n1").memberId;
-    await cluster.tell("kill", "n1");
+    await cluster.control("kill", "n1");
     rmSync(join(cluster.dataDir, "n1"), { recursive: true });
-    await cluster.tell("start", "n1");
+    await cluster.control("start", "n1");
 
     const { header, isLearner } = await eventually("the status of n1", WAIT, () => client.status(1000));
     const after = BigInt(`${header?.memberId}`).toString(16);

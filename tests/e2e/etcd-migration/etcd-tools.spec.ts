@@ -1,9 +1,9 @@
 import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { writeCertificates } from "../../harness/kubeadm-members";
 import { MemberCluster, SMALL_BALLAST } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
@@ -15,7 +15,7 @@ import { temporaryDirectory, type TemporaryDirectory } from "../../harness/tempo
 const WITHIN_MS = 60_000;
 
 let directory: TemporaryDirectory;
-let member: KeptProcess | undefined;
+let member: ManagedProcess | undefined;
 let clientUrl: string;
 let peerUrl: string;
 
@@ -24,16 +24,16 @@ const tool = (
   name: string,
   words: readonly string[],
   environment: Record<string, string> = {},
-): Promise<Finished> => run(nodeExecutable, [path(name), ...words], { timeoutMs: WITHIN_MS, environment });
-const etcdutl = (...words: readonly string[]): Promise<Finished> => tool("etcdutl", words);
-const etcdctl = (...words: readonly string[]): Promise<Finished> =>
+): Promise<ProcessResult> => run(nodeExecutable, [path(name), ...words], { timeoutMs: WITHIN_MS, environment });
+const etcdutl = (...words: readonly string[]): Promise<ProcessResult> => tool("etcdutl", words);
+const etcdctl = (...words: readonly string[]): Promise<ProcessResult> =>
   tool("etcdctl", ["--cacert", path("ca.crt"), `--cert=${path("client.crt")}`, ...words], {
     ETCDCTL_API: "3",
     ETCDCTL_ENDPOINTS: clientUrl,
     ETCDCTL_KEY: path("client.key"),
   });
 
-async function outputOf(running: Promise<Finished>): Promise<string> {
+async function outputOf(running: Promise<ProcessResult>): Promise<string> {
   const { exitCode, stdout, stderr } = await running;
   expect({ exitCode, stderr }).toEqual({ exitCode: 0, stderr: "" });
   return stdout;
@@ -50,7 +50,7 @@ async function startMember(dataDir: string): Promise<void> {
       ...[`${start}trusted-ca-file=${path("ca.crt")}`, `${start}client-cert-auth=true`],
     ]),
   ];
-  member = new KeptProcess({ command: [path("etcd"), ...flags], logPath: path("log") });
+  member = new ManagedProcess({ command: [path("etcd"), ...flags], logPath: path("log") });
   member.start();
   await eventually("the member to be listed by its name", { withinMs: WITHIN_MS, everyMs: 200 }, async () =>
     (await etcdctl("member", "list")).stdout.includes(", started, cp1, "),
@@ -138,7 +138,7 @@ describe("the program under the names of etcd's tools", () => {
       expect(await outputOf(etcdutl("snapshot", "status", path("snap.db")))).toMatch(
         /^[\da-f]+, 2, \d+, \d+ kB\n$/,
       );
-      const restore = (): Promise<Finished> =>
+      const restore = (): Promise<ProcessResult> =>
         etcdutl("--data-dir", path("new"), "snapshot", "restore", path("snap.db"));
       await outputOf(restore());
       expect(await restore()).toMatchObject({
@@ -169,7 +169,7 @@ describe("the program under the names of etcd's tools", () => {
       }
       members.startInitialMembers();
       await members.leader();
-      const at = (name: string, ...words: readonly string[]): Promise<Finished> =>
+      const at = (name: string, ...words: readonly string[]): Promise<ProcessResult> =>
         tool("etcdctl", [...words, "--endpoints", members.planOf(name).address]);
       expect(await outputOf(at("m1", "put", "b", "new", "-w", "json"))).toContain('"revision":1003,');
       expect(await outputOf(at("m2", "get", "a", "c"))).toBe("a\nsaved\nb\nnew\n");

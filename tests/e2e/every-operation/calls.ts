@@ -150,7 +150,7 @@ export const CALLS: Readonly<Record<OperationName, Call | ((scenario: Scenario) 
   "quorate.api.v1.Witness/Remove": {},
   "etcdserverpb.Maintenance/MoveLeader": (scenario) => ofSecondMember(scenario, "targetID"),
   "etcdserverpb.Cluster/MemberRemove": async (scenario) => {
-    await scenario.operator.lead("m1");
+    await scenario.operator.moveLeaderTo("m1");
     return ofSecondMember(scenario);
   },
 

@@ -5,11 +5,11 @@ import { setTimeout as pause } from "node:timers/promises";
 import { QuorateClient } from "@quorate/client";
 
 import { brokerCredentialsPath } from "../../../services/member/src/folder/broker-files";
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { diskFaultsEnvironment } from "../../harness/disk-faults";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { findProgram } from "../../harness/etcd-server";
-import { KeptProcess, type ProcessPlan } from "../../harness/supervised-process";
+import { ManagedProcess, type ProcessPlan } from "../../harness/supervised-process";
 import { MemberCluster, type MemberClusterOptions } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { preloadingAvailable } from "../../harness/preloaded-library";
@@ -84,11 +84,11 @@ export class Scene implements AsyncDisposable {
   }
 
   /** Runs `quorate` against the client address of m1. */
-  quorate(...words: readonly string[]): Promise<Finished> {
+  quorate(...words: readonly string[]): Promise<ProcessResult> {
     return this.command(...words, "--endpoints", this.address(), "--timeout", "30");
   }
 
-  command(...words: readonly string[]): Promise<Finished> {
+  command(...words: readonly string[]): Promise<ProcessResult> {
     return run(nodeExecutable, [serviceMain("quorate"), ...words], { timeoutMs: withinMs });
   }
 
@@ -117,8 +117,8 @@ export class Scene implements AsyncDisposable {
     name: string,
     command: readonly string[],
     environment: ProcessPlan["environment"] = {},
-  ): KeptProcess {
-    const kept = new KeptProcess({ command, environment, logPath: join(this.directory, `${name}.log`) });
+  ): ManagedProcess {
+    const kept = new ManagedProcess({ command, environment, logPath: join(this.directory, `${name}.log`) });
     this.owned.defer(() => kept.kill());
     kept.start();
     return kept;
@@ -133,7 +133,7 @@ export class Scene implements AsyncDisposable {
     target: string,
     flags: readonly string[],
     environment?: ProcessPlan["environment"],
-  ): KeptProcess {
+  ): ManagedProcess {
     const { natsUrl } = this.cluster.planOf("m1");
     const command = [
       ...[nodeExecutable, serviceMain("backup-agent"), "--nats-url", natsUrl, "--cluster", this.cluster.name],

@@ -16,7 +16,7 @@ describe("a cluster whose services run apart", () => {
       timeoutMs: withinMs,
     });
     // The gateway's address is listed as that of n1, and still answers.
-    await cluster.tell("kill", "n1");
+    await cluster.control("kill", "n1");
     await cluster.untilWritable(withinMs);
     await eventually("the load", { withinMs, everyMs: 200 }, async () => {
       await client.put("jobs/1", "new");
@@ -70,8 +70,8 @@ describe("a cluster whose services run apart", () => {
         return true;
       });
     await untilCounted(2);
-    await cluster.tell("pause", "gateway2");
-    await cluster.tell("pause", "fanout2");
+    await cluster.control("pause", "gateway2");
+    await cluster.control("pause", "fanout2");
     await untilCounted(1);
   }, 180_000);
 });

@@ -4,10 +4,10 @@ import { setTimeout as pause } from "node:timers/promises";
 
 import type { Overview } from "@quorate/inspection";
 
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { Tab } from "./browser";
@@ -27,7 +27,7 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
     owned.adopt(new EtcdClient({ address: cluster.address("gateway2") }), (each) => each.close());
   const put = async (key: string, value = ""): Promise<number> =>
     Number((await client.put({ key: Buffer.from(key), value: Buffer.from(value) })).header?.revision);
-  const quorate = (...words: string[]): Promise<Finished> =>
+  const quorate = (...words: string[]): Promise<ProcessResult> =>
     run(nodeExecutable, [serviceMain("quorate"), ...words, "--data-dir", cluster.dataDir], {
       timeoutMs: withinMs,
     });
@@ -46,19 +46,19 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
   it("counts both gateways for the fault tolerance", async () => {
     const status = tab.page.getByRole("status");
     await tab.sees(status, "only 1 fan-out and 1 broker are known to run");
-    await cluster.tell("pause", "gateway2");
+    await cluster.control("pause", "gateway2");
     await tab.sees(status, "only 1 gateway, 1 fan-out and 1 broker are known to run");
-    await cluster.tell("resume", "gateway2");
+    await cluster.control("resume", "gateway2");
     await tab.sees(status, "only 1 fan-out and 1 broker are known to run");
   });
 
   it("shows a key that was opened during quorum loss once the members are back", async () => {
     await put("quorum/key", "survivor");
-    for (const name of ["n2", "n3"]) await cluster.tell("kill", name);
+    for (const name of ["n2", "n3"]) await cluster.control("kill", name);
     await tab.sees(tab.page.getByRole("status"), "Writes need a majority");
     await tab.openKey("quorum/key");
     await tab.sees("Value", "Can't follow this key: this gateway sees no leader. Trying again…");
-    for (const name of ["n2", "n3"]) await cluster.tell("start", name);
+    for (const name of ["n2", "n3"]) await cluster.control("start", name);
     await tab.sees("Value", /^(?!.*Can't).*survivor/);
     await tab.sees("Keys", /^(?!.*Can't).*quorum\/ 1 key/);
     await untilHealthy();
@@ -75,7 +75,7 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
       await put(key, "old");
       await tab.openKey(key);
       await tab.sees("Value", /^(?!.*Can't).*3 B .*old/);
-      await cluster.tell(fault, name);
+      await cluster.control(fault, name);
       await tab.sees(
         "Value",
         new RegExp(
@@ -83,7 +83,7 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
         ),
       );
       const missed = await put(key, "missed");
-      await cluster.tell(cure, name);
+      await cluster.control(cure, name);
       await tab.sees("Value", IS_CURRENT);
       const later = await put(key, "later");
       await tab.sees("Value", /^(?!.*Can't).*later/);
@@ -101,10 +101,10 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
     await tab.sees("Changes", "Watching. Nothing so far.");
     const before = await put(`${name}/before`, "1");
     await tab.sees("Changes", "before");
-    await cluster.tell("kill", name);
+    await cluster.control("kill", name);
     await tab.sees("Changes", /Out of date.* ago.*before/);
     const during = await put(`${name}/during`, "2");
-    await cluster.tell("start", name);
+    await cluster.control("start", name);
     await tab.sees("Changes", IS_CURRENT);
     const after = await put(`${name}/after`, "3");
     const rows = new RegExp(
@@ -119,12 +119,12 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
   });
 
   it("says so if a compaction has taken changes that a watch has missed", async () => {
-    await cluster.tell("kill", "gateway1");
+    await cluster.control("kill", "gateway1");
     await tab.sees("Changes", "Out of date");
     await put("fanout1/lost");
     const revision = await put("elsewhere");
     await client.compact({ revision });
-    await cluster.tell("start", "gateway1");
+    await cluster.control("start", "gateway1");
     await tab.sees(
       "Changes",
       `The history before revision ${revision} was compacted, so earlier changes may be missing.`,
@@ -134,7 +134,7 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
   it("names a lost broker first, and no member", async () => {
     await tab.go("Cluster");
     await untilHealthy();
-    await cluster.tell("kill", "broker1");
+    await cluster.control("kill", "broker1");
     await tab.sees(tab.page.getByRole("status"), "This gateway has no broker");
     await tab.sees(
       "Needs attention",
@@ -145,7 +145,7 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
       "Space",
       /^Space No member answers this gateway, so the size and the alarms are unknown\.$/,
     );
-    await cluster.tell("start", "broker1");
+    await cluster.control("start", "broker1");
     await untilHealthy();
     await cluster.untilWritable(withinMs);
   });
@@ -201,7 +201,7 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
     expect((await quorate("backup", "verify", "--from", target)).exitCode).toBe(0);
     await tab.sees("Backups", /The last verification passed \d+ s ago, by hand/);
 
-    const agent = new KeptProcess({
+    const agent = new ManagedProcess({
       command: [
         nodeExecutable,
         serviceMain("backup-agent"),

@@ -76,10 +76,10 @@ describe("the hashes of three members", () => {
   }, 30_000);
 
   it("are missing only for a dead member", async () => {
-    await cluster.tell("kill", "n3");
+    await cluster.control("kill", "n3");
     const [here, , gone] = clients as [EtcdClient, EtcdClient, EtcdClient];
     await expect(gone.call(etcdMethods.hashKv, {})).rejects.toMatchObject({ code: 14 });
     await expect(here.call(etcdMethods.hashKv, {})).resolves.toBeDefined();
-    await cluster.tell("start", "n3");
+    await cluster.control("start", "n3");
   }, 30_000);
 });

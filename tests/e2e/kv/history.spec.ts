@@ -67,8 +67,8 @@ describe("a cluster in which nobody compacts", () => {
     await rewrite(2 * QUOTA_BYTES);
     const leader = (await other.status()).leader!.toString(16);
     const name = cluster.processes.find(({ memberId }) => memberId === leader)!.name;
-    await cluster.tell("kill", name);
-    await cluster.tell("start", name);
+    await cluster.control("kill", name);
+    await cluster.control("start", name);
     await cluster.untilWritable(20_000);
     await rewrite(QUOTA_BYTES);
 

@@ -4,7 +4,7 @@ import { cpSync, existsSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 
 import { whereEtcdIsInstalled } from "../../compatibility/etcd/etcd-installed";
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient } from "../../harness/etcd-client";
 import { EtcdMembers } from "../../harness/etcd-members";
 import { EtcdWatch } from "../../harness/etcd-watch";
@@ -22,9 +22,9 @@ let client: EtcdClient;
 
 const dataDir = (): string => members.planOf("m1").dataDir;
 const path = (name: string): string => join(dataDir(), "..", name);
-const node = (...words: readonly string[]): Promise<Finished> =>
+const node = (...words: readonly string[]): Promise<ProcessResult> =>
   run(nodeExecutable, words, { timeoutMs: 60_000 });
-const quorate = (...words: readonly string[]): Promise<Finished> => node(serviceMain("quorate"), ...words);
+const quorate = (...words: readonly string[]): Promise<ProcessResult> => node(serviceMain("quorate"), ...words);
 const put = async (): Promise<number> => Number((await client.put({ key })).header?.revision);
 
 /** Returns the revision of the first response, which needs no leader. */
@@ -52,9 +52,9 @@ function identity(): string[] {
   return [...names, `--initial-advertise-peer-urls=${peerUrl}`, `--data-dir=${dataDir()}`];
 }
 
-const ourTool = (...words: readonly string[]): Promise<Finished> =>
+const ourTool = (...words: readonly string[]): Promise<ProcessResult> =>
   node(path("etcdctl"), "--endpoints", members.planOf("m1").address, ...words);
-const toolOfEtcd = (...words: readonly string[]): Promise<Finished> =>
+const toolOfEtcd = (...words: readonly string[]): Promise<ProcessResult> =>
   run("etcdctl", words, { timeoutMs: 60_000, environment: { ETCDCTL_API: "3" } });
 
 beforeEach(async () => {
@@ -186,7 +186,7 @@ whereEtcdIsInstalled("the database that a takeover has left behind", () => {
         tool: typeof ourTool,
         file: string,
         ...flags: readonly string[]
-      ): Promise<Finished> => {
+      ): Promise<ProcessResult> => {
         await lose();
         return await tool("snapshot", "restore", path(file), "--skip-hash-check", ...identity(), ...flags);
       };

@@ -68,7 +68,7 @@ describe("the leases of a cluster", () => {
     await client.put("held/a", "x", { lease: lease.id });
     const { leaderId } = await client.status();
     const leader = cluster.members.find((name) => cluster.process(name).memberId === leaderId.toString(16))!;
-    await cluster.tell("kill", leader);
+    await cluster.control("kill", leader);
     await cluster.untilWritable(20_000);
     // Twice the TTL, so that only renewals at the new leader keep the lease.
     const until = performance.now() + 10_000;
@@ -77,7 +77,7 @@ describe("the leases of a cluster", () => {
       return performance.now() > until;
     });
     expect(lease.lost.aborted).toBe(false);
-    await cluster.tell("start", leader);
+    await cluster.control("start", leader);
     await lease[Symbol.asyncDispose]();
     expect(await isGone("held/")).toBe(true);
     expect(await client.leases()).not.toContain(lease.id);
@@ -88,13 +88,13 @@ describe("the leases of a cluster", () => {
     await client.put("frozen/a", "x", { lease: lease.id });
     const { leaderId } = await client.status();
     const leader = cluster.members.find((name) => cluster.process(name).memberId === leaderId.toString(16))!;
-    await cluster.tell("pause", leader);
+    await cluster.control("pause", leader);
     await cluster.untilWritable(20_000);
     const until = performance.now() + 12_000;
     await eventually("the TTL to pass at the frozen leader", { withinMs: 20_000, everyMs: 250 }, () => {
       return performance.now() > until;
     });
-    await cluster.tell("resume", leader);
+    await cluster.control("resume", leader);
     await cluster.untilWritable(20_000);
     expect(await isGone("frozen/")).toBe(false);
     expect(lease.lost.aborted).toBe(false);

@@ -61,14 +61,14 @@ describe("locks and elections on a cluster of real processes", () => {
 
   it("gives a lock to a client that waited while the leader was killed", async () => {
     const leader = await leaderOf(cluster, recoveryMaxMs);
-    await waitingThrough("leader", 0x10, () => cluster.tell("kill", leader));
-    await cluster.tell("start", leader);
+    await waitingThrough("leader", 0x10, () => cluster.control("kill", leader));
+    await cluster.control("start", leader);
   }, 90_000);
 
   it("gives a lock to a client that waited while all fan-outs were killed", async () => {
     await waitingThrough("fanouts", 0x20, async () => {
-      for (const fanout of ["fanout1", "fanout2"]) await cluster.tell("kill", fanout);
-      for (const fanout of ["fanout1", "fanout2"]) await cluster.tell("start", fanout);
+      for (const fanout of ["fanout1", "fanout2"]) await cluster.control("kill", fanout);
+      for (const fanout of ["fanout1", "fanout2"]) await cluster.control("start", fanout);
     });
   }, 90_000);
 

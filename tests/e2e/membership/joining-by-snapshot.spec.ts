@@ -4,7 +4,7 @@ import { leaderOf, settledMemberStates } from "../../harness/member-states";
 import type { QuorateCluster } from "../../harness/quorate-cluster";
 import { LoadedCluster } from "../support/loaded-cluster";
 import type { WriteLoad } from "../support/write-load";
-import { repeatable } from "../../harness/membership-change";
+import { retryableChange } from "../../harness/membership-change";
 
 const WITHIN_MS = 30_000;
 
@@ -40,7 +40,7 @@ describe("a member that joins a cluster whose log is compacted", () => {
     const { members } = await client.memberList();
     const { ID } = members.find(({ name }) => name === joined)!;
     // Refused until the learner has caught up.
-    const promote = repeatable("promote", () => client.call(etcdMethods.memberPromote, { ID: ID! }));
+    const promote = retryableChange("promote", () => client.call(etcdMethods.memberPromote, { ID: ID! }));
     await eventually("the learner to be promoted", { withinMs: WITHIN_MS, everyMs: 200 }, promote);
     expect(await learners()).toEqual([]);
     await cluster.removeMember(await leaderOf(cluster, WITHIN_MS));
@@ -49,8 +49,8 @@ describe("a member that joins a cluster whose log is compacted", () => {
   }, 90_000);
 
   it("can lead, also after a restart", async () => {
-    await cluster.tell("kill", joined);
-    await cluster.tell("start", joined);
+    await cluster.control("kill", joined);
+    await cluster.control("start", joined);
     await load.stop();
     await settledMemberStates(cluster, WITHIN_MS);
     const { members } = await client.memberList();

@@ -62,14 +62,14 @@ describe("a cluster that grows and shrinks under load", () => {
   it("takes writes only while three of five members run", async () => {
     await load.stop();
     for (const name of ["n1", "n2"]) {
-      await cluster.tell("kill", name);
+      await cluster.control("kill", name);
       await cluster.untilWritable(15_000);
     }
-    await cluster.tell("kill", "n3");
+    await cluster.control("kill", "n3");
     await scene.expectNoMajority();
-    await cluster.tell("start", "n3");
+    await cluster.control("start", "n3");
     await cluster.untilWritable(15_000);
-    for (const name of ["n1", "n2"]) await cluster.tell("start", name);
+    for (const name of ["n1", "n2"]) await cluster.control("start", name);
     await settledMemberStates(cluster, 20_000);
     grown = load;
     load = scene.load("shrinking/", 4, { pace: "calm" });
@@ -85,7 +85,7 @@ describe("a cluster that grows and shrinks under load", () => {
 
     const leader = await leaderOf(cluster, 15_000);
     const dead = cluster.members.find((name) => name !== leader)!;
-    await cluster.tell("kill", dead);
+    await cluster.control("kill", dead);
     // The request must be refused for its URL at the latest, so that it changes nothing.
     const taken = (await client.memberList()).members.flatMap(({ peerURLs }) => peerURLs ?? []);
     const peerURLs = taken.filter((url) => url.startsWith("http:")).slice(0, 1);
@@ -103,17 +103,17 @@ describe("a cluster that grows and shrinks under load", () => {
     await load.stop();
     const leader = await leaderOf(cluster, 15_000);
     const [one, other] = cluster.members.filter((name) => name !== leader);
-    await cluster.tell("kill", one!);
+    await cluster.control("kill", one!);
     await client.put({ key: Buffer.from("two of three") }, 5000);
-    await cluster.tell("kill", other!);
+    await cluster.control("kill", other!);
     await scene.expectNoMajority();
-    for (const name of [one!, other!]) await cluster.tell("start", name);
+    for (const name of [one!, other!]) await cluster.control("start", name);
     await cluster.untilWritable(15_000);
 
     await cluster.removeMember(one!);
-    await cluster.tell("kill", other!);
+    await cluster.control("kill", other!);
     await scene.expectNoMajority();
-    await cluster.tell("start", other!);
+    await cluster.control("start", other!);
     await cluster.untilWritable(15_000);
   }, 120_000);
 

@@ -8,7 +8,7 @@ import { startNatsServer } from "@quorate/testing";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";
@@ -19,7 +19,7 @@ const KEY = Buffer.from("key");
 // Goal: services apart serve one cluster, although another one of the same name uses their broker.
 describe("services that meet a second cluster of their name", () => {
   const cleanUp = new AsyncDisposableStack();
-  const processes = new Map<string, KeptProcess>();
+  const processes = new Map<string, ManagedProcess>();
   let directory: string;
   let natsUrl: string;
   let pages: HttpCaller;
@@ -28,7 +28,7 @@ describe("services that meet a second cluster of their name", () => {
   function start(service: string, name: string, flags: readonly string[]): void {
     const common = ["--name", name, "--cluster", "twice", "--nats-url", natsUrl];
     const command = [nodeExecutable, serviceMain(service), ...common, ...flags];
-    const kept = new KeptProcess({ command, logPath: join(directory, `${name}.log`) });
+    const kept = new ManagedProcess({ command, logPath: join(directory, `${name}.log`) });
     cleanUp.defer(() => kept.kill());
     processes.set(name, kept);
     kept.start();
@@ -116,6 +116,6 @@ describe("services that meet a second cluster of their name", () => {
     nats.subscribe("q.twice.leader", { callback: (_, message) => void message.respond(notice) });
     await untilReady();
     expect(await valueOfKey()).toBeUndefined();
-    expect([...processes.values()].flatMap(({ ownExits }) => ownExits)).toEqual([]);
+    expect([...processes.values()].flatMap(({ unrequestedExits: ownExits }) => ownExits)).toEqual([]);
   }, 120_000);
 });

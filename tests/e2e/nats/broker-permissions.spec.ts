@@ -9,7 +9,7 @@ import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { GuardedCluster } from "../../harness/guarded-cluster";
 import { untilWritable } from "../../harness/until-writable";
-import { repeatable } from "../../harness/membership-change";
+import { retryableChange } from "../../harness/membership-change";
 
 const WITHIN_MS = 60_000;
 /** Exit code of a process that lacks a permission of the broker. */
@@ -98,7 +98,7 @@ describe("a cluster on a broker with permissions", () => {
     const memberId = id.toString(16);
     await cluster.allowNodes(`n1=a1,n2=a2,n3=a3,n4=${memberId}`);
     cluster.startNode("n4", memberId, ["--initial-cluster-state", "join"]);
-    const promotion = repeatable("promote", () => ops.membership.promote(id).then(() => true));
+    const promotion = retryableChange("promote", () => ops.membership.promote(id).then(() => true));
     await eventually("n4 to be promoted", { withinMs: WITHIN_MS }, promotion);
     expect(cluster.logOf("n4")).toMatch(/snapshot/);
     const { revision } = await etcd.call(etcdMethods.hashKv, {}).then(({ header }) => header!);
@@ -152,7 +152,7 @@ describe("a cluster on a broker with permissions", () => {
       await client.denied([{ operation: "publish", subject: subjects.api("kv", "range"), reply }]);
     await app.put("still", "served");
     expect(violations(before)).toEqual([]);
-    expect(cluster.process("gateway1").ownExits).toEqual([]);
+    expect(cluster.process("gateway1").unrequestedExits).toEqual([]);
   });
 
   it("binds members to their ids, and gateways to theirs", async () => {
@@ -184,7 +184,7 @@ describe("a cluster on a broker with permissions", () => {
       ["--initial-cluster", "imposter=a9", "--initial-cluster-state", "new"],
       "node-n2",
     );
-    await eventually("it to end", { withinMs: WITHIN_MS }, () => imposter.ownExits.includes(BROKER_DENIED));
+    await eventually("it to end", { withinMs: WITHIN_MS }, () => imposter.unrequestedExits.includes(BROKER_DENIED));
     await imposter.kill();
     expect(cluster.logOf("imposter")).toContain(
       "The broker does not let this process publish to q.c.ext.peer.a9.0.0, q.c.raft.a9.0",

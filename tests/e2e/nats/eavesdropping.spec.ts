@@ -4,7 +4,7 @@ import { startNatsServer } from "@quorate/testing";
 import { FRAGMENT_HEADER } from "@quorate/transport";
 import { connect } from "nats";
 
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
@@ -17,7 +17,7 @@ jest.setTimeout(120_000);
 
 const credentials = { user: "root", password: "pass-of-root" };
 
-function quorate(...args: readonly string[]): Promise<Finished> {
+function quorate(...args: readonly string[]): Promise<ProcessResult> {
   return run(nodeExecutable, [serviceMain("quorate"), ...args], { timeoutMs: 60_000 });
 }
 

@@ -88,7 +88,7 @@ describe("each part is watched", () => {
       const interrupted = Promise.withResolvers<void>();
       const watch = client.watch("key", { onInterrupted: interrupted.resolve });
       await watch.started;
-      await cluster.tell("pause", "fanout1");
+      await cluster.control("pause", "fanout1");
       const args = [serviceMain("quorate"), "doctor", "--endpoints", cluster.address()];
       const [doctor, ready, health, live] = await Promise.all([
         run(nodeExecutable, args, { timeoutMs: WITHIN.withinMs }),
@@ -102,7 +102,7 @@ describe("each part is watched", () => {
       expect([health!.status, live!.status]).toEqual([503, 200]);
       await client.put("key", "meanwhile");
       await interrupted.promise;
-      await cluster.tell("resume", "fanout1");
+      await cluster.control("resume", "fanout1");
       expect((await watch.next()).value).toMatchObject({ keyValue: { text: "meanwhile" } });
       await untilPage(pages, "/readyz", /^ok/);
     },

@@ -1,5 +1,5 @@
 import { downSince, type ClusterEvent, type Timeline } from "@quorate/inspection";
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
@@ -15,7 +15,7 @@ describe("the timeline", () => {
   let login: Record<string, string> = {};
   const post = (name: string, path: string, body: object): ReturnType<HttpCaller["post"]> =>
     new HttpCaller(cluster.planOf(name).address).post(`/v3/${path}`, body, login);
-  const quorate = (name: string, ...words: readonly string[]): Promise<Finished> =>
+  const quorate = (name: string, ...words: readonly string[]): Promise<ProcessResult> =>
     run(
       nodeExecutable,
       [serviceMain("quorate"), ...words, "--endpoints", cluster.planOf(name).address, "--timeout", "30"],

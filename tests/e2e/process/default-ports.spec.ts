@@ -3,9 +3,9 @@
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
 
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { writeCertificates } from "../../harness/kubeadm-members";
 import { probeWithoutCredentials, listenersOf } from "../../harness/listeners";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -30,7 +30,7 @@ const OPEN = { 2379: "key by grpc, key by json, metrics", 4222: "key by nats, br
 /** A member in a private directory and network. */
 class Machine implements AsyncDisposable {
   readonly #owned = new AsyncDisposableStack();
-  #first: KeptProcess | undefined;
+  #first: ManagedProcess | undefined;
   path = "";
 
   static async start(flags: string): Promise<Machine> {
@@ -51,12 +51,12 @@ class Machine implements AsyncDisposable {
     return ["nsenter", "-n", "-t", String(this.pid)];
   }
 
-  startMember(name: string, flags: string, before = this.enter): KeptProcess {
+  startMember(name: string, flags: string, before = this.enter): ManagedProcess {
     const words = `--name=${name} --data-dir=DIR/${name} ${flags}`
       .replaceAll("DIR", this.path)
       .trim()
       .split(" ");
-    const member = new KeptProcess({
+    const member = new ManagedProcess({
       command: [...before, ...QUORATE, "member", ...words],
       logPath: join(this.path, `${name}.log`),
     });
@@ -66,7 +66,7 @@ class Machine implements AsyncDisposable {
   }
 
   /** Runs a command with the secret in a member's data directory. */
-  quorate(words: string, name = "default"): Promise<Finished> {
+  quorate(words: string, name = "default"): Promise<ProcessResult> {
     const [program, ...args] = [
       ...this.enter,
       ...QUORATE,

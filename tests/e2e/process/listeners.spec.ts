@@ -5,7 +5,7 @@ import { renderChart } from "../../packaging/deployment/chart/render-chart";
 import { run } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { kubeadmFlags, writeCertificates } from "../../harness/kubeadm-members";
 import { probeWithoutCredentials, listenersOf } from "../../harness/listeners";
 import { freePorts } from "../../harness/ports";
@@ -103,7 +103,7 @@ const SETUPS: readonly (readonly [string, (local: Localize, directory: string) =
           .replace("peer-ca.crt", "ca.crt");
       const { flags, environment = {} } = launch(local, directory.path);
       const command = [nodeExecutable, serviceMain("quorate"), "member", ...flags];
-      const member = new KeptProcess({ command, environment, logPath: join(directory.path, "log") });
+      const member = new ManagedProcess({ command, environment, logPath: join(directory.path, "log") });
       await using _running = { [Symbol.asyncDispose]: () => member.kill() };
       member.start();
       const probes = new HttpCaller(`127.0.0.1:${ports[launch === defaults ? 0 : 2]}`);
@@ -153,7 +153,7 @@ const SETUPS: readonly (readonly [string, (local: Localize, directory: string) =
       ...[`--listen-peer-urls=http://${peer}`, "--listen-nats-url=off"],
     ];
     const command = [nodeExecutable, serviceMain("quorate"), "member", ...flags];
-    const member = new KeptProcess({ command, logPath: join(directory.path, "log") });
+    const member = new ManagedProcess({ command, logPath: join(directory.path, "log") });
     await using _running = { [Symbol.asyncDispose]: () => member.kill() };
     member.start();
     const quorate = (...words: string[]): ReturnType<typeof run> =>

@@ -7,7 +7,7 @@ import { testCertificate, testKey } from "@quorate/testing";
 import { Subjects } from "@quorate/wire";
 
 import { BrokerProbe, describeAttempt, type Attempt } from "../../harness/broker-probe";
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { findProgram } from "../../harness/etcd-server";
 import { eventually } from "../../harness/eventually";
@@ -16,7 +16,7 @@ import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";
 import { WriteLoad } from "../support/write-load";
-import { repeatable } from "../../harness/membership-change";
+import { retryableChange } from "../../harness/membership-change";
 
 const WITHIN_MS = 30_000;
 /** Exit codes of a raft-node. */
@@ -125,7 +125,7 @@ describe("members that are a process each, with a broker of their own", () => {
 
     via = () => "m1";
     const { id } = (await list("m1")).find(({ name }) => name === "m3")!;
-    const removal = repeatable("remove", () =>
+    const removal = retryableChange("remove", () =>
       client("m1").call(etcdMethods.memberRemove, { ID: Long.fromString(id.toString(), true) }),
     );
     await eventually("m3 to be removed", { withinMs: WITHIN_MS }, removal);
@@ -180,7 +180,7 @@ describe("members that are a process each, with a broker of their own", () => {
     expect(await operator.alarms()).toEqual([]);
 
     await using directory = await temporaryDirectory("member-backup");
-    const backup = async (user: "admin" | "backup"): Promise<Finished> => {
+    const backup = async (user: "admin" | "backup"): Promise<ProcessResult> => {
       const secret = join(members.planOf("m1").dataDir, "broker", `${user}.nkey`);
       const place = ["--nats-url", at!, "--cluster", "stacked", "--broker-credentials", secret];
       const args = [serviceMain("quorate"), "backup", "now", ...place, "--target", directory.path];
@@ -204,7 +204,7 @@ describe("members that are a process each, with a broker of their own", () => {
 
   async function add(name: string): Promise<void> {
     const { peerUrl } = members.planOf(name);
-    const addition = repeatable("add", () =>
+    const addition = retryableChange("add", () =>
       client("m1").call(etcdMethods.memberAdd, { peerURLs: [peerUrl], isLearner: true }),
     );
     await eventually(`${name} to be added`, { withinMs: WITHIN_MS }, addition);
@@ -212,7 +212,7 @@ describe("members that are a process each, with a broker of their own", () => {
 
   async function promoted(name: string): Promise<void> {
     const { id } = (await list("m1")).find(({ peerUrls }) => peerUrls[0] === members.planOf(name).peerUrl)!;
-    const promotion = repeatable("promote", () =>
+    const promotion = retryableChange("promote", () =>
       client("m1").call(etcdMethods.memberPromote, { ID: Long.fromString(id.toString(), true) }),
     );
     await eventually(`${name} to be promoted`, { withinMs: WITHIN_MS }, promotion);
@@ -232,7 +232,7 @@ describeWithClients("members that encrypt everything", () => {
   it("serve only clients with a certificate", async () => {
     await using members = await MemberCluster.plan({ members: 3, isEncrypted: true, flags: TLS_FLAGS });
     members.startInitialMembers();
-    const etcdctl = (...args: readonly string[]): Promise<Finished> =>
+    const etcdctl = (...args: readonly string[]): Promise<ProcessResult> =>
       run("etcdctl", [`--endpoints=https://${members.plans[0]!.address}`, ...args], {
         environment: { ETCDCTL_API: "3" },
         timeoutMs: 15_000,

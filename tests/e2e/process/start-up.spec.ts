@@ -12,7 +12,7 @@ import { rm } from "node:fs/promises";
 import { createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { freePorts } from "../../harness/ports";
@@ -48,12 +48,12 @@ describe("a process that cannot start", () => {
     ]);
     leftByKilled = join(directory.path, "left-by-killed");
     // The second start moves data from the write-ahead log to a table, so that both exist.
-    await cluster.tell("kill", "n1");
-    await cluster.tell("start", "n1");
+    await cluster.control("kill", "n1");
+    await cluster.control("start", "n1");
     await cluster.untilWritable(20_000);
-    await cluster.tell("kill", "n1");
+    await cluster.control("kill", "n1");
     cpSync(option(cluster.process("n1").command, "data-dir"), leftByKilled, { recursive: true });
-    await cluster.tell("start", "n1");
+    await cluster.control("start", "n1");
     await cluster.untilWritable(20_000);
   }, 120_000);
 
@@ -186,7 +186,7 @@ describe("a process that cannot start", () => {
     const client = new EtcdClient({ address: cluster.address() });
     const everything = { key: Buffer.from("\0"), rangeEnd: Buffer.from("\0"), revision: 2 };
     const [expected] = (await client.range(everything)).kvs;
-    await cluster.tell("kill", "n1");
+    await cluster.control("kill", "n1");
     const process = start(changed(cluster.process("n1").command, { "data-dir": copy }));
     let ended = false;
     void process.finally(() => (ended = true));
@@ -196,7 +196,7 @@ describe("a process that cannot start", () => {
       if (response !== undefined) responses.push(response.kvs[0]?.value);
     }
     client.close();
-    await cluster.tell("start", "n1");
+    await cluster.control("start", "n1");
 
     expect(tables).not.toEqual([]);
     expect(responses).toEqual(responses.map(() => expected?.value));
@@ -246,7 +246,7 @@ onLinuxAsRoot("a member whose disk is full", () => {
       /.*"level":"(error|fatal)".*(ENOSPC|[Nn]o space|disk.{0,40}full).*/.exec(everyLog(cluster)),
     );
     await rm(ballast);
-    await cluster.tell("start", "n1").catch(() => undefined); // the supervisor may have restarted it already
+    await cluster.control("start", "n1").catch(() => undefined); // the supervisor may have restarted it already
     await cluster.untilWritable(30_000);
     await load.stop();
 
@@ -255,7 +255,7 @@ onLinuxAsRoot("a member whose disk is full", () => {
 });
 
 /** Runs a service until it ends. */
-function start(command: readonly string[]): Promise<Finished> {
+function start(command: readonly string[]): Promise<ProcessResult> {
   const [program, ...args] = command as [string, ...string[]];
   return run(program, args, { timeoutMs: 30_000 });
 }
@@ -273,7 +273,7 @@ function option(command: readonly string[], name: string): string {
 }
 
 /** The process has ended by itself and printed a readable reason, not only a stack trace. */
-function expectRefusal(result: Finished, code: number, message: RegExp): void {
+function expectRefusal(result: ProcessResult, code: number, message: RegExp): void {
   const output = `${result.stdout}${result.stderr}`;
   const reasons = output.split("\n").filter((line) => message.test(line) && !/^\s*at |^\w*Error:/.test(line));
   expect({ code: result.exitCode, output, reasons: reasons.length }).toEqual({

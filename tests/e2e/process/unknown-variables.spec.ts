@@ -1,4 +1,4 @@
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";
@@ -7,7 +7,7 @@ import { QuorateCluster } from "../../harness/quorate-cluster";
 const WARNING = /ignoring [^"]*QUORATE_TOKEN_TTL_MS[^"]*no such option/;
 const NO_BROKER = ["--nats-url=nats://127.0.0.1:1", "--broker-wait-ms=0", "--cluster=c"];
 
-function quorate(...words: readonly string[]): Promise<Finished> {
+function quorate(...words: readonly string[]): Promise<ProcessResult> {
   const environment = { QUORATE_TOKEN_TTL_MS: "1000", QUORATE_LOG_LEVEL: "warn", QUORATE_USER: "ann" };
   return run(nodeExecutable, [serviceMain("quorate"), ...words], { environment, timeoutMs: 50_000 });
 }

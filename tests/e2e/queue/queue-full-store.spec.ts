@@ -53,7 +53,7 @@ it.each(["space", "periodic"])(
     for (const member of cluster.members)
       expect(cluster.logOf(member).match(/NOSPACE is \w+/g)).toEqual(["NOSPACE is raised"]);
 
-    await cluster.tell("kill", await leaderOf(cluster, WITHIN.withinMs));
+    await cluster.control("kill", await leaderOf(cluster, WITHIN.withinMs));
     await eventually("compactions to let the queue become empty", { ...WITHIN, everyMs: 200 }, async () => {
       const { count, revision } = await producer.range(prefix("mails/"), { countOnly: true });
       await producer.compact(revision);

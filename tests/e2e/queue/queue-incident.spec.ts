@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import * as consumers from "node:stream/consumers";
 import { operation, prefix, QuorateClient, type Queue } from "@quorate/client";
-import { JOB_STATES, jsonQueueStore, PAUSE_LIMIT_TEXT, QueueJobs, QueueLayout } from "@quorate/queue";
+import { JOB_STATES, jsonQueueStore, PAUSE_CAVEAT_TEXT, QueueJobs, QueueLayout } from "@quorate/queue";
 import { killAndWait, run } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
@@ -61,7 +61,7 @@ describe("a queue in an incident", () => {
   it("is paused, listed and changed on the command line", async () => {
     const queue = await queueInAllStates("shop/mails");
     expect((await command("pause", "shop/mails")).stdout).toBe(
-      `The queue shop/mails is paused. Jobs that are still running: 1.\n${PAUSE_LIMIT_TEXT}\n`,
+      `The queue shop/mails is paused. Jobs that are still running: 1.\n${PAUSE_CAVEAT_TEXT}\n`,
     );
     expect(await queue.tryTake()).toBeUndefined();
     expect(JSON.parse((await command("list", "-w", "json")).stdout)).toEqual({

@@ -3,7 +3,7 @@ import { once } from "node:events";
 
 import { prefix, QuorateClient, QuotaError, type ClientOptions } from "@quorate/client";
 
-import { killAndWait, run, type Finished } from "../../harness/child-process";
+import { killAndWait, run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { leaderOf } from "../../harness/member-states";
 import { QuorateCluster } from "../../harness/quorate-cluster";
@@ -60,7 +60,7 @@ describe("a queue on a cluster of real processes", () => {
     );
   }
 
-  function quorate(...args: readonly string[]): Promise<Finished> {
+  function quorate(...args: readonly string[]): Promise<ProcessResult> {
     const at = ["--nats-url", cluster.brokerUrl, "--cluster", cluster.name];
     return run(nodeExecutable, [serviceMain("quorate"), "queue", ...args, ...at], {
       timeoutMs: RECOVERY_MS,
@@ -120,14 +120,14 @@ describe("a queue on a cluster of real processes", () => {
     for (const victim of ["gateway1", await leaderOf(cluster, RECOVERY_MS), "gateway2"]) {
       const crashing = startWorker(CRASHING_WORKER);
       await load.addBurst(60);
-      await cluster.tell("kill", victim);
+      await cluster.control("kill", victim);
       await untilMoreFinished();
       await eventually(
         "a job to crash its worker",
         { withinMs: RECOVERY_MS },
         () => crashing.signalCode === "SIGKILL",
       );
-      await cluster.tell("start", victim);
+      await cluster.control("start", victim);
     }
     await eventually("a worker to be overtaken", { withinMs: RECOVERY_MS }, () => load.overtaken > 0);
     await load.stop(RECOVERY_MS);

@@ -1,6 +1,6 @@
 import { QuorateClient, QuotaError } from "@quorate/client";
 
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
 import { MemberCluster } from "../../harness/member-cluster";
@@ -20,7 +20,7 @@ describe("quotas in a cluster with users", () => {
   let clients: Record<"root" | "ann" | "bob", QuorateClient>;
   let metrics: HttpCaller;
 
-  const quorate = (user: string, line: string, member = "m1"): Promise<Finished> => {
+  const quorate = (user: string, line: string, member = "m1"): Promise<ProcessResult> => {
     const login = [
       "--user",
       `${user}:${user}`,

@@ -146,8 +146,8 @@ describe("a cluster with a small quota", () => {
     const { cluster, client, etcd } = bench;
     const leader = (await client.status()).leaderId;
     const name = cluster.processes.find(({ memberId }) => memberId === leader.toString(16))!.name;
-    await cluster.tell("kill", name);
-    await cluster.tell("start", name);
+    await cluster.control("kill", name);
+    await cluster.control("start", name);
     await eventually("reads to be served again", { withinMs: 20_000 }, () => client.get("fill"));
     await expect(bench.put()).rejects.toMatchObject(NO_SPACE);
     expect((await etcd.call(etcdMethods.alarm, {})).alarms).toHaveLength(1);
@@ -177,8 +177,8 @@ describe("a cluster whose alarms are cleared by hand", () => {
     expect(await bench.fill()).toMatchObject(NO_SPACE);
     await bench.empty();
     expect(Number((await bench.etcd.status()).dbSizeInUse)).toBeLessThan(QUOTA_BYTES / 2);
-    await bench.cluster.tell("kill", "n1");
-    await bench.cluster.tell("start", "n1");
+    await bench.cluster.control("kill", "n1");
+    await bench.cluster.control("start", "n1");
     await eventually("reads to be served again", { withinMs: 20_000 }, () => bench.client.status());
     await expect(bench.put()).rejects.toMatchObject(NO_SPACE);
 

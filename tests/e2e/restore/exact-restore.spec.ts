@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -29,13 +29,13 @@ describe("backups of a member whose users, quotas and key have changed", () => {
     pathOf(key),
   ];
 
-  function restore(...words: string[]): Promise<Finished> {
+  function restore(...words: string[]): Promise<ProcessResult> {
     rmSync(dataDir, { recursive: true, force: true });
     return atMember("restore", "--same-members", `--initial-cluster-token=${members.name}`, ...words);
   }
 
   /** Returns the arguments of each command that a refusal names. */
-  function choicesOf({ exitCode, stderr }: Finished): string[][] {
+  function choicesOf({ exitCode, stderr }: ProcessResult): string[][] {
     expect([exitCode, stderr]).toEqual([1, expect.stringContaining("Nothing was changed")]);
     return [...stderr.matchAll(/^ {2}.*? ((?:restore|backup verify) .*)$/gm)].map(([, line]) =>
       line!.split(" "),

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { readSources } from "@quorate/raft-node";
 import { testCertificate, testKey } from "@quorate/testing";
 
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -17,7 +17,7 @@ import { inTerminal } from "../../harness/running-command";
 const BUMP = 1_000_000_000;
 const WITHIN = { withinMs: 60_000 };
 
-function quorate(...words: readonly string[]): Promise<Finished> {
+function quorate(...words: readonly string[]): Promise<ProcessResult> {
   return run(nodeExecutable, [serviceMain("quorate"), ...words], { timeoutMs: 60_000 });
 }
 
@@ -64,7 +64,7 @@ describe("quorate recover", () => {
       const probes = `--listen-metrics-urls=http://127.0.0.1:${(await freePorts(1))[0]}`;
       cluster.replan("m1", { ...plan, flags: [...plan.flags, probes] });
       const directory = (name: string): string => cluster.planOf(name).dataDir;
-      const recover = (...flags: readonly string[]): Promise<Finished> =>
+      const recover = (...flags: readonly string[]): Promise<ProcessResult> =>
         quorate("recover", "--data-dir", directory("m1"), ...flags);
       cluster.startInitialMembers();
       await cluster.leader();
@@ -136,7 +136,7 @@ describe("quorate recover", () => {
         "--encryption-key-file",
         key,
       ];
-      const agent = new KeptProcess({
+      const agent = new ManagedProcess({
         command: [nodeExecutable, serviceMain("quorate"), ...words],
         logPath: `${backups}.log`,
       });

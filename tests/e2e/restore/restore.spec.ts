@@ -15,7 +15,7 @@ import type { MemberId } from "@quorate/raft";
 import { StateChunks } from "@quorate/state-source";
 import { NatsTransport } from "@quorate/transport-nats";
 import { Subjects } from "@quorate/wire";
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { EtcdWatch } from "../../harness/etcd-watch";
 import { eventually } from "../../harness/eventually";
@@ -86,7 +86,7 @@ async function backUp(
   }
 }
 
-function quorate(args: readonly string[]): Promise<Finished> {
+function quorate(args: readonly string[]): Promise<ProcessResult> {
   return run(nodeExecutable, [serviceMain("quorate"), ...args], { timeoutMs: 60_000 });
 }
 
@@ -175,7 +175,7 @@ describe("a cluster that was destroyed", () => {
     await directory?.[Symbol.asyncDispose]();
   });
 
-  const restore = (dataDir: string, ...more: readonly string[]): Promise<Finished> =>
+  const restore = (dataDir: string, ...more: readonly string[]): Promise<ProcessResult> =>
     quorate(["restore", "--from", backups, "--cluster-of", full.cluster, "--data-dir", dataDir, ...more]);
 
   it("is restored at a revision in the middle, with equal HashKV, leases and reads, and takes writes", async () => {
@@ -214,8 +214,8 @@ describe("a cluster that was destroyed", () => {
       past.events.some(({ kv }) => Buffer.from(kv?.key ?? "").toString() === "afterwards"),
     );
     past.close();
-    for (const name of cluster.members) await cluster.tell("kill", name);
-    for (const name of cluster.members) await cluster.tell("start", name);
+    for (const name of cluster.members) await cluster.control("kill", name);
+    for (const name of cluster.members) await cluster.control("start", name);
     await cluster.untilWritable(20_000);
     client.close();
   }, 180_000);
@@ -305,7 +305,7 @@ describe("a cluster that was destroyed", () => {
     writeFileSync(join(place, "full", "file"), "somebody's");
     mkdirSync(join(place, "other"));
     symlinkSync(join(place, "other"), join(place, "link"));
-    const refuses = async (finished: Promise<Finished>, text: string): Promise<void> => {
+    const refuses = async (finished: Promise<ProcessResult>, text: string): Promise<void> => {
       const { exitCode, stderr } = await finished;
       expect(stderr).toContain(text);
       expect(stderr).not.toContain("    at ");

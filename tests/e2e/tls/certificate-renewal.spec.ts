@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { eventually } from "../../harness/eventually";
 import { IssuedCertificates } from "../../harness/issued-certificates";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -171,14 +171,14 @@ describe("certificates, keys and CAs are renewed without a failed request or a l
       `listen: "127.0.0.1:${brokerPort}"\nmax_payload: 8MB\ntls { ${files.join(", ")}, verify: true, timeout: 5 }\n`,
     );
     const { trustedCaFile, certFile, keyFile } = issued.copyFor("service").paths;
-    const processes: KeptProcess[] = [];
-    const serve = (name: string, command: readonly string[]): KeptProcess => {
-      const kept = new KeptProcess({ command, logPath: join(directory.path, `${name}.log`) });
+    const processes: ManagedProcess[] = [];
+    const serve = (name: string, command: readonly string[]): ManagedProcess => {
+      const kept = new ManagedProcess({ command, logPath: join(directory.path, `${name}.log`) });
       processes.unshift(kept);
       kept.start();
       return kept;
     };
-    const service = (main: string, name: string, ...flags: readonly string[]): KeptProcess =>
+    const service = (main: string, name: string, ...flags: readonly string[]): ManagedProcess =>
       serve(name, [
         ...[nodeExecutable, serviceMain(main), "--name", name, "--cluster", "c", "--nats-url", natsUrl],
         ...[

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import type { ConnectionOptions } from "node:tls";
-import { HANDSHAKE_MS, issueRevocations, type CertificatePair } from "@quorate/tls";
+import { HANDSHAKE_TIMEOUT_MS, issueRevocations, type CertificatePair } from "@quorate/tls";
 import { startNatsServer, type NatsServer } from "@quorate/testing";
 
 import { MEMBER_OPTIONS } from "../../../services/member/src/options/member-option-definitions";
@@ -100,7 +100,7 @@ describe("TLS on every listener", () => {
     );
     patience = Promise.all(
       Object.values(listeners).map(({ ports, protocol }) =>
-        measureHandshakeTimeout(ports.rules, protocol, 2 * HANDSHAKE_MS),
+        measureHandshakeTimeout(ports.rules, protocol, 2 * HANDSHAKE_TIMEOUT_MS),
       ),
     );
   }, READY_MS + 30_000);
@@ -151,7 +151,7 @@ describe("TLS on every listener", () => {
   /** As docs/tasks/production.md tells for a broker of your own. */
   async function startBroker(suites: readonly string[]): Promise<number> {
     const files = `cert_file: "${at("cert")}", key_file: "${at("key")}", ca_file: "${at("ca")}", verify: true`;
-    const config = `tls { ${files}, cipher_suites: ${JSON.stringify(suites)}, timeout: ${HANDSHAKE_MS / 1000} }`;
+    const config = `tls { ${files}, cipher_suites: ${JSON.stringify(suites)}, timeout: ${HANDSHAKE_TIMEOUT_MS / 1000} }`;
     const broker = await startNatsServer({ config });
     brokers.push(broker);
     return broker.port;
@@ -217,7 +217,7 @@ describe("TLS on every listener", () => {
 
   it("disconnects clients that don't finish their handshake", async () => {
     const times = await patience;
-    expect(times.filter((ms) => ms > 1.5 * HANDSHAKE_MS)).toEqual([]);
+    expect(times.filter((ms) => ms > 1.5 * HANDSHAKE_TIMEOUT_MS)).toEqual([]);
   });
 
   it("uses a replaced certificate and key without a restart", async () => {

@@ -154,15 +154,15 @@ describe("event subjects", () => {
 
   it("have no gap when the leader is killed", async () => {
     const leader = await leaderOf(cluster, recoveryMaxMs);
-    await surviving("leader", () => cluster.tell("kill", leader));
-    await cluster.tell("start", leader);
+    await surviving("leader", () => cluster.control("kill", leader));
+    await cluster.control("start", leader);
   }, 60_000);
 
   it.each(["fanout1", "fanout2"])(
     "have no gap when %s is killed, whether or not it publishes",
     async (name) => {
-      await surviving(name, () => cluster.tell("kill", name));
-      await cluster.tell("start", name);
+      await surviving(name, () => cluster.control("kill", name));
+      await cluster.control("start", name);
       await untilPublished();
     },
     60_000,

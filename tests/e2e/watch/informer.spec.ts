@@ -141,20 +141,20 @@ describe("an informer over a cluster of real processes", () => {
 
   it("is equal to the store when its fan-outs are killed and restarted", async () => {
     await surviving(async () => {
-      for (const name of ["fanout1", "fanout2"]) await cluster.tell("kill", name);
-      for (const name of ["fanout1", "fanout2"]) await cluster.tell("start", name);
+      for (const name of ["fanout1", "fanout2"]) await cluster.control("kill", name);
+      for (const name of ["fanout1", "fanout2"]) await cluster.control("start", name);
     });
   }, 90_000);
 
   it("lists the keys again and reports the difference when missed events are compacted", async () => {
     await surviving(async (load) => {
-      for (const name of ["fanout1", "fanout2"]) await cluster.tell("kill", name);
+      for (const name of ["fanout1", "fanout2"]) await cluster.control("kill", name);
       const { revision: missedFrom } = informer;
       await load.until(100);
       const { revision } = await client.delete("nothing");
       await client.compact(revision);
       expect(informer.revision).toBeLessThan(revision - 50);
-      for (const name of ["fanout1", "fanout2"]) await cluster.tell("start", name);
+      for (const name of ["fanout1", "fanout2"]) await cluster.control("start", name);
       // The next events for the informer are compacted.
       const watch = client.watch(objects, { fromRevision: missedFrom + 1 });
       await expect(watch.next()).rejects.toThrow("compacted");

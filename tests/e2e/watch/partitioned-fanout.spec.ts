@@ -2,7 +2,7 @@ import { join } from "node:path";
 
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { LinkedBrokers } from "../../harness/linked-brokers";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -18,7 +18,7 @@ jest.setTimeout(240_000);
 // first two is cut.
 describe("a fan-out that is cut off from the leader", () => {
   const owned = new AsyncDisposableStack();
-  const processes = new Map<string, { readonly kept: KeptProcess; readonly pages: HttpCaller }>();
+  const processes = new Map<string, { readonly kept: ManagedProcess; readonly pages: HttpCaller }>();
   let brokers: LinkedBrokers;
   let directory: string;
   let gateway: string;
@@ -34,7 +34,7 @@ describe("a fan-out that is cut off from the leader", () => {
       ...[nodeExecutable, serviceMain(service), `--name=${name}`, "--cluster=cut"],
       ...[`--nats-url=${brokers.brokers[broker]!.url}`, `--listen-metrics-urls=http://${address}`, ...flags],
     ];
-    const kept = new KeptProcess({ command, logPath: join(directory, `${name}.log`) });
+    const kept = new ManagedProcess({ command, logPath: join(directory, `${name}.log`) });
     owned.defer(() => kept.kill());
     kept.start();
     processes.set(name, { kept, pages: new HttpCaller(address) });

@@ -72,30 +72,30 @@ describe("a watch stream over a cluster of real processes", () => {
 
   it("misses nothing when the leader is killed", async () => {
     const leader = await leaderOf(cluster, recoveryMaxMs);
-    await surviving("leader", () => cluster.tell("kill", leader));
-    await cluster.tell("start", leader);
+    await surviving("leader", () => cluster.control("kill", leader));
+    await cluster.control("start", leader);
   }, 90_000);
 
   it("misses nothing when its fan-outs are killed and restarted", async () => {
     await surviving("fan-outs", async () => {
-      for (const name of ["fanout1", "fanout2"]) await cluster.tell("kill", name);
-      for (const name of ["fanout1", "fanout2"]) await cluster.tell("start", name);
+      for (const name of ["fanout1", "fanout2"]) await cluster.control("kill", name);
+      for (const name of ["fanout1", "fanout2"]) await cluster.control("start", name);
     });
   }, 90_000);
 
   it("misses nothing when its fan-out freezes and another one takes over", async () => {
     await surviving("frozen", async () => {
-      await cluster.tell("pause", "fanout1");
+      await cluster.control("pause", "fanout1");
       const before = performance.now();
       await eventually("some seconds to pass", { withinMs: 10_000 }, () => performance.now() - before > 4000);
-      await cluster.tell("resume", "fanout1");
+      await cluster.control("resume", "fanout1");
     });
   }, 90_000);
 
   it("misses nothing when the broker is killed and restarted", async () => {
     await surviving("broker", async () => {
-      await cluster.tell("kill", "broker1");
-      await cluster.tell("start", "broker1");
+      await cluster.control("kill", "broker1");
+      await cluster.control("start", "broker1");
     });
   }, 90_000);
 
@@ -114,11 +114,11 @@ describe("a watch stream over a cluster of real processes", () => {
     for (let at = 0; at < 300; at += 1) {
       await native.put(`native/${at % 10}`, `${at}`);
       told.push(`put native/${at % 10} ${at}`);
-      if (at === 100) await cluster.tell("kill", "fanout1");
-      if (at === 150) await cluster.tell("start", "fanout1");
-      if (at === 200) await cluster.tell("kill", "fanout2");
+      if (at === 100) await cluster.control("kill", "fanout1");
+      if (at === 150) await cluster.control("start", "fanout1");
+      if (at === 200) await cluster.control("kill", "fanout2");
     }
-    await cluster.tell("start", "fanout2");
+    await cluster.control("start", "fanout2");
     await native.put("native/end", "");
     await listening;
     expect(seen).toEqual(told);
@@ -152,13 +152,13 @@ describe("a watch stream over a cluster of real processes", () => {
       await watch.untilCreated();
     }
     const [first, second] = cluster.members as [string, string];
-    await Promise.all([first, second].map((name) => cluster.tell("kill", name)));
+    await Promise.all([first, second].map((name) => cluster.control("kill", name)));
     await eventually("the stream to end", { withinMs: 20_000 }, () => needy.ended !== undefined);
     expect(needy.ended).toEqual({ code: 14, text: "etcdserver: no leader" });
     const late = new EtcdWatch(cluster.address(), { hasleader: "true" });
     await eventually("the stream to be refused", { withinMs: 5000 }, () => late.ended !== undefined);
     expect(late.ended).toEqual({ code: 14, text: "etcdserver: no leader" });
-    await Promise.all([first, second].map((name) => cluster.tell("start", name)));
+    await Promise.all([first, second].map((name) => cluster.control("start", name)));
     await cluster.untilWritable(recoveryMaxMs);
     await client.put({ key: Buffer.from("after"), value: Buffer.from("all") });
     await eventually("the event behind the outage", { withinMs: recoveryMaxMs }, () =>

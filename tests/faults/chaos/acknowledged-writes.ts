@@ -8,8 +8,8 @@ import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { LinkedCluster } from "../../harness/linked-cluster";
 import { settledMemberStates } from "../../harness/member-states";
 import { exitViolations } from "./exit-violations";
-import { keepFailure } from "./failure-directory";
-import type { Scene } from "./nemesis";
+import { saveFailureEvidence } from "./failure-directory";
+import type { NemesisContext } from "./nemesis";
 import { nemesisOf, NODE_FLAGS, nodeEnvironment, type Fault } from "./nemeses";
 import type { RoundReport, Topology } from "./round";
 
@@ -61,7 +61,7 @@ export async function runAcknowledgedWrites(
   const from = performance.now();
   try {
     const prng = seededPrng(options.seed);
-    const context: Scene = { cluster, prng, compact: async () => 0 };
+    const context: NemesisContext = { cluster, prng, compact: async () => 0 };
     await loads[0]!.untilAcknowledged(100, WITHIN_MS);
     while (acknowledged() < options.count || faults === 0) {
       const nemesis = nemesisOf(options.fault, context);
@@ -96,7 +96,7 @@ export async function runAcknowledgedWrites(
     `${Math.round(seconds)} s, ${problems.length} violations`;
   if (problems.length === 0) return { kind: "kept", text: figures };
   const shown = problems.slice(0, VIOLATIONS_SHOWN_MAX);
-  const evidenceDirectory = keepFailure({ cluster, run: undefined, journal, problems, command: options.command });
+  const evidenceDirectory = saveFailureEvidence({ cluster, run: undefined, journal, problems, command: options.command });
   const text = [figures, ...shown, `Everything is kept in ${evidenceDirectory}`, `Again: ${options.command}`].join("\n");
   return { kind: "broken", text };
 }

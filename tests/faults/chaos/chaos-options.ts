@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError } from "commander";
 
-import { INJURIES, type Injury } from "./healing/data-faults";
+import { HEALABLE_FAULTS, type HealableFault } from "./healing/data-faults";
 import { NEMESES, PLANTED, possibleFaults, type Fault } from "./nemeses";
 import type { Topology } from "./round";
 import { WORKLOADS, type Workload } from "./round-loads";
@@ -16,7 +16,7 @@ export interface ChaosOptions {
   /** Acknowledged writes to reach while one fault repeats. `undefined`: rounds with many faults. */
   readonly acknowledgedWrites: number | undefined;
   /** Set with `--auto-heal`. The rounds then have these faults instead of `faults`. */
-  readonly healing?: { readonly injuries: readonly Injury[]; readonly atOnce: number };
+  readonly healing?: { readonly faults: readonly HealableFault[]; readonly atOnce: number };
 }
 
 /** Further names for `--acknowledged-writes`, and the fault of each. */
@@ -62,7 +62,7 @@ export function parseChaosOptions(argv: readonly string[]): ChaosOptions {
       "write until so many are acknowledged, under one fault",
       parsePositive,
     )
-    .option("--auto-heal", `members heal themselves, and the faults are ${INJURIES.join(", ")}`)
+    .option("--auto-heal", `members heal themselves, and the faults are ${HEALABLE_FAULTS.join(", ")}`)
     .option("--at-once <count>", "with --auto-heal: how many members have a fault at once", parsePositive, 1)
     .exitOverride((error) => {
       process.exit(error.exitCode === 0 ? 0 : 2);
@@ -71,9 +71,9 @@ export function parseChaosOptions(argv: readonly string[]): ChaosOptions {
   const requestedFaults = flags.fault === "all" ? undefined : flags.fault.split(",");
   const healingFaults =
     flags.autoHeal &&
-    (requestedFaults ?? INJURIES).map(
+    (requestedFaults ?? HEALABLE_FAULTS).map(
       (name) =>
-        INJURIES.find((injury) => injury === name) ??
+        HEALABLE_FAULTS.find((injury) => injury === name) ??
         command.error(`error: --fault: --auto-heal has no "${name}"`),
     );
   if (healingFaults && !(Number.isInteger(flags.atOnce) && flags.atOnce < flags.topology.members))
@@ -91,7 +91,7 @@ export function parseChaosOptions(argv: readonly string[]): ChaosOptions {
     topology: alias.find((entry) => entry.topology !== undefined)?.topology ?? flags.topology,
     faultSecondsMax: flags.faultSeconds,
     acknowledgedWrites: flags.acknowledgedWrites,
-    ...(healingFaults && { healing: { injuries: healingFaults, atOnce: flags.atOnce } }),
+    ...(healingFaults && { healing: { faults: healingFaults, atOnce: flags.atOnce } }),
   };
 }
 

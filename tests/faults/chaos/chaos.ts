@@ -85,7 +85,7 @@ function repeatCommand(options: ChaosOptions, seed: number): string {
           `--workload ${options.workloads.join(",")}`,
         ]
       : [`--acknowledged-writes ${options.acknowledgedWrites}`]),
-    `--seed ${seed} --fault ${(healing?.injuries ?? options.faults).join(",")}`,
+    `--seed ${seed} --fault ${(healing?.faults ?? options.faults).join(",")}`,
     healing ? `--auto-heal --at-once ${healing.atOnce}` : `--fault-seconds ${options.faultSecondsMax}`,
     `--topology members=${members},brokers=${brokers}`,
   ].join(" ");

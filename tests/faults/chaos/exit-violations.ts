@@ -16,8 +16,8 @@ export function exitViolations(cluster: LinkedCluster, faults: ReadonlyMap<Fault
   const allowed = [...ALWAYS_ALLOWED, ...[...faults.keys()].flatMap((fault) => ALLOWED[fault] ?? [])];
   return cluster.processes.flatMap(({ name }) =>
     cluster
-      .kept(name)
-      .ownExits.filter((code) => code === null || !allowed.includes(code))
+      .supervisorOf(name)
+      .unrequestedExits.filter((code) => code === null || !allowed.includes(code))
       .map((code) => `${name} ended by itself with ${code === null ? "a signal" : `exit code ${code}`}`),
   );
 }

@@ -2,7 +2,7 @@ import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { historyLines } from "../../consistency/checkers/history-file";
+import { serializeHistory } from "../../consistency/checkers/history-file";
 import type { RecordedRun } from "../../consistency/checkers/recorded-run";
 
 /**
@@ -11,7 +11,7 @@ import type { RecordedRun } from "../../consistency/checkers/recorded-run";
  *
  * @returns The directory of this run.
  */
-export function keepFailure(failure: {
+export function saveFailureEvidence(failure: {
   readonly cluster: { readonly dataDir: string };
   readonly run: RecordedRun | undefined;
   readonly journal: readonly string[];
@@ -32,6 +32,6 @@ export function keepFailure(failure: {
   const check =
     run === undefined ? "" : `node tests/dist/consistency/checkers/check-history.js ${directory}/history.jsonl\n`;
   writeFileSync(join(directory, "README.txt"), `${problems.join("\n")}\n\n${command}\n${check}`);
-  if (run !== undefined) writeFileSync(join(directory, "history.jsonl"), historyLines(run));
+  if (run !== undefined) writeFileSync(join(directory, "history.jsonl"), serializeHistory(run));
   return directory;
 }

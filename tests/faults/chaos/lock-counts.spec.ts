@@ -1,9 +1,9 @@
 import type { Change } from "../../consistency/checkers/history";
-import { countViolations, type Count } from "../../consistency/workloads/lock-contender";
+import { countViolations, type LockedCounter } from "../../consistency/workloads/lock-contender";
 
 const NAMES = { lock: "lock", value: "value" };
 
-function log(...counts: readonly Count[]): Change[] {
+function log(...counts: readonly LockedCounter[]): Change[] {
   return counts.map((count, at) => ({ revision: at + 2, key: "value", value: JSON.stringify(count) }));
 }
 

@@ -4,7 +4,7 @@ import { leaderOf } from "../../harness/member-states";
 import type { LinkedCluster } from "../../harness/linked-cluster";
 
 /** The parts of a test that a nemesis may use. */
-export interface Scene {
+export interface NemesisContext {
   readonly cluster: LinkedCluster;
   readonly prng: Prng;
   /** Compacts as much as possible without losing a record. @returns The revision; 0 if nothing was compacted. */
@@ -20,12 +20,12 @@ export interface Nemesis {
 }
 
 /** The processes that a fault hits. */
-export type Whom = "one" | "leader" | "minority" | "majority" | "all" | "broker" | "gateway" | "fanout";
+export type FaultTarget = "one" | "leader" | "minority" | "majority" | "all" | "broker" | "gateway" | "fanout";
 
 const LEADER_WITHIN_MS = 5000;
 
 /** The leader, or any member if there is no leader. */
-export async function someLeader({ cluster, prng }: Scene): Promise<string> {
+export async function leaderOrAnyMember({ cluster, prng }: NemesisContext): Promise<string> {
   try {
     return await leaderOf(cluster, LEADER_WITHIN_MS);
   } catch {
@@ -34,7 +34,7 @@ export async function someLeader({ cluster, prng }: Scene): Promise<string> {
 }
 
 /** Chooses the processes for a fault at random, and returns their names. */
-export async function victims(context: Scene, target: Whom): Promise<readonly string[]> {
+export async function chooseVictims(context: NemesisContext, target: FaultTarget): Promise<readonly string[]> {
   const { cluster, prng } = context;
   const members = shuffled(prng, cluster.members);
   const minority = Math.max(1, Math.floor((members.length - 1) / 2));
@@ -42,7 +42,7 @@ export async function victims(context: Scene, target: Whom): Promise<readonly st
     case "one":
       return members.slice(0, 1);
     case "leader":
-      return [await someLeader(context)];
+      return [await leaderOrAnyMember(context)];
     case "minority":
       return members.slice(0, minority);
     case "majority":

@@ -9,8 +9,8 @@ import { LinkedCluster } from "../../harness/linked-cluster";
 import type { AddressedCluster } from "../../harness/quorate-cluster";
 import { ClusterHistory } from "../../consistency/workloads/cluster-history";
 import { exitViolations } from "./exit-violations";
-import { keepFailure } from "./failure-directory";
-import type { Scene } from "./nemesis";
+import { saveFailureEvidence } from "./failure-directory";
+import type { NemesisContext } from "./nemesis";
 import { type Fault, NODE_FLAGS, nodeEnvironment } from "./nemeses";
 import { CALL_TIMEOUT_MS, RoundLoads, type Workload } from "./round-loads";
 import { runSchedule } from "./schedule";
@@ -20,7 +20,7 @@ export interface Topology {
   readonly brokers: number;
 }
 
-export interface JudgedOptions {
+export interface CommonRoundOptions {
   readonly seed: number;
   readonly seconds: number;
   readonly workloads: readonly Workload[];
@@ -28,7 +28,7 @@ export interface JudgedOptions {
   readonly command: string;
 }
 
-export interface RoundOptions extends JudgedOptions {
+export interface RoundOptions extends CommonRoundOptions {
   readonly faults: readonly Fault[];
   readonly topology: Topology;
   readonly faultMsMax: number;
@@ -36,14 +36,14 @@ export interface RoundOptions extends JudgedOptions {
 }
 
 /** What a round's faults can use while they run. */
-export interface Play {
+export interface RoundContext {
   readonly history: ClusterHistory;
   readonly loads: RoundLoads;
   readonly onProgress: (line: string) => void;
 }
 
 /** A cluster and its faults, which have names of the type `Name`. */
-export interface Stage<Name> {
+export interface FaultyCluster<Name> {
   readonly cluster: AddressedCluster & AsyncDisposable & { readonly dataDir: string };
   /** Waits until the cluster serves. Default: it does already. */
   readonly ready?: () => Promise<void>;
@@ -53,7 +53,7 @@ export interface Stage<Name> {
    *
    * @returns How often each fault was injected.
    */
-  readonly play: (play: Play) => Promise<ReadonlyMap<Name, number>>;
+  readonly runFaults: (play: RoundContext) => Promise<ReadonlyMap<Name, number>>;
   readonly exitViolations: (faultCounts: ReadonlyMap<Name, number>) => string[];
 }
 
@@ -81,7 +81,7 @@ const FAULT_FREE_WITHIN_MS = 60_000;
  */
 export function runRound(options: RoundOptions, onProgress: (line: string) => void): Promise<RoundReport> {
   const { seed, faults, faultMsMax, isSequential = false } = options;
-  return judgeRound<Fault>(options, onProgress, async () => {
+  return runAndCheckRound<Fault>(options, onProgress, async () => {
     const cluster = await LinkedCluster.start({
       ...{ ...options.topology, gateways: GATEWAYS, fanouts: FANOUTS },
       direct: seed % 2 === 0,
@@ -90,8 +90,8 @@ export function runRound(options: RoundOptions, onProgress: (line: string) => vo
     });
     return {
       cluster,
-      play: ({ history, loads, onProgress: record }) => {
-        const context: Scene = { cluster, prng: seededPrng(seed), compact: () => history.compact() };
+      runFaults: ({ history, loads, onProgress: record }) => {
+        const context: NemesisContext = { cluster, prng: seededPrng(seed), compact: () => history.compact() };
         const schedule = { faults, durationMs: options.seconds * 1000, faultMsMax, isSequential };
         return runSchedule(schedule, context, { onProgress: record, onHealthy: () => loads.renew() });
       },
@@ -101,10 +101,10 @@ export function runRound(options: RoundOptions, onProgress: (line: string) => vo
 }
 
 /** Starts a cluster, runs its faults under the loads, and gives the records to all checkers. */
-export async function judgeRound<Name>(
-  options: JudgedOptions,
+export async function runAndCheckRound<Name>(
+  options: CommonRoundOptions,
   onProgress: (line: string) => void,
-  start: () => Promise<Stage<Name>>,
+  start: () => Promise<FaultyCluster<Name>>,
 ): Promise<RoundReport> {
   const journal: string[] = [];
   const from = performance.now();
@@ -116,7 +116,7 @@ export async function judgeRound<Name>(
   await using cluster = subject.cluster;
   await subject.ready?.().catch((cause: unknown) => {
     const problems = [describeError(cause)];
-    const evidenceDirectory = keepFailure({ cluster, run: undefined, journal, problems, command: options.command });
+    const evidenceDirectory = saveFailureEvidence({ cluster, run: undefined, journal, problems, command: options.command });
     throw new Error(`The cluster did not become ready. Everything is kept in ${evidenceDirectory}`, { cause });
   });
   record("the cluster runs");
@@ -136,11 +136,11 @@ export async function judgeRound<Name>(
   let whyNotChecked: string | undefined;
   try {
     await loads.waitForSuccesses(FAULT_FREE_OPERATIONS, FAULT_FREE_WITHIN_MS);
-    faultCounts = await subject.play({ history, loads, onProgress: record });
+    faultCounts = await subject.runFaults({ history, loads, onProgress: record });
     await loads.waitForSuccesses(FAULT_FREE_OPERATIONS, FAULT_FREE_WITHIN_MS);
     record("everything is whole: comes to rest");
     await loads.stop();
-    run = await history.collected();
+    run = await history.collectRun();
     record("everything is collected");
     problems.push(...loads.violations(run), ...subject.exitViolations(faultCounts));
     const verdicts = checkRun(run);
@@ -169,13 +169,13 @@ export async function judgeRound<Name>(
   }
   const kind = problems.length > 0 ? "broken" : "not checked";
   if (whyNotChecked !== undefined) problems.push(whyNotChecked);
-  const evidenceDirectory = keepFailure({ cluster, run, journal, problems, command: options.command });
+  const evidenceDirectory = saveFailureEvidence({ cluster, run, journal, problems, command: options.command });
   const text = [...problems, `Everything is kept in ${evidenceDirectory}`, `Again: ${options.command}`].join("\n");
   return { kind, text, ...roundStatistics(run, faultCounts) };
 }
 
 function checkRoundEffort(
-  options: JudgedOptions,
+  options: CommonRoundOptions,
   run: RecordedRun,
   counts: Readonly<Record<string, { readonly seen: number; readonly min: number }>>,
 ): string {

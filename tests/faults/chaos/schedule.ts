@@ -2,7 +2,7 @@ import { setTimeout as pause } from "node:timers/promises";
 
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 
-import { shuffled, type Nemesis, type Scene } from "./nemesis";
+import { shuffled, type Nemesis, type NemesisContext } from "./nemesis";
 import { HEALED_LAST, nemesisOf, type Fault } from "./nemeses";
 
 export interface ScheduleOptions {
@@ -36,7 +36,7 @@ const PAUSE_RANGE_MS = [300, 2500] as const;
  */
 export async function runSchedule(
   options: ScheduleOptions,
-  context: Scene,
+  context: NemesisContext,
   events: ScheduleEvents,
 ): Promise<ReadonlyMap<Fault, number>> {
   const { prng } = context;
@@ -68,7 +68,7 @@ export async function runSchedule(
   return faultCounts;
 }
 
-function chooseFaults({ prng }: Scene, faults: readonly Fault[]): readonly Fault[] {
+function chooseFaults({ prng }: NemesisContext, faults: readonly Fault[]): readonly Fault[] {
   if (faults.length > 1 && randomChance(prng, EMPTY_PERIOD_CHANCE)) return [];
   const count = Math.min(faults.length, randomInteger(prng, 1, CONCURRENT_FAULTS_MAX));
   const chosen = Array.from({ length: count }, () => randomPick(prng, faults));
@@ -76,7 +76,7 @@ function chooseFaults({ prng }: Scene, faults: readonly Fault[]): readonly Fault
 }
 
 async function runPeriod(
-  context: Scene,
+  context: NemesisContext,
   chosen: readonly Fault[],
   faultMs: number,
   onProgress: (line: string) => void,

@@ -1,12 +1,12 @@
 import { eventually } from "../../harness/eventually";
 import type { MemberCluster } from "../../harness/member-cluster";
 import type { Host, TestNetwork } from "../networks/test-network";
-import { KeptMembers } from "./healing/supervised-members";
+import { SupervisedMembers } from "./healing/supervised-members";
 
 export const WITHIN_MS = 120_000;
 
 /** Waits until a write through this member succeeds. A connected quorum must serve even while a fault lasts. */
-export async function untilWritable(cluster: KeptMembers, name: string): Promise<void> {
+export async function untilWritable(cluster: SupervisedMembers, name: string): Promise<void> {
   await eventually(`a write at ${name}`, { withinMs: WITHIN_MS, everyMs: 200 }, () =>
     cluster.withClient(name, (client) => client.put({ key: Buffer.from("harness/writable") })),
   );
@@ -22,7 +22,7 @@ export async function startSites(
   subnet: string,
   plan: MemberCluster,
   variables: Readonly<Record<string, string>> = {},
-): Promise<KeptMembers> {
+): Promise<SupervisedMembers> {
   const isIpv6 = subnet.includes(":");
   const ipOf = (index: number): string => `${subnet}${index + 1}`;
   const urlOf = (index: number): string => `http://${isIpv6 ? `[${ipOf(index)}]` : ipOf(index)}:2380`;
@@ -42,7 +42,7 @@ export async function startSites(
     });
   }
   const assignments = Object.entries(variables).map(([name, value]) => `${name}=${value}`);
-  return KeptMembers.keep(plan, (name, command) =>
+  return SupervisedMembers.supervise(plan, (name, command) =>
     hosts.get(name)!.inside(["env", ...assignments, ...command]),
   );
 }

@@ -4,9 +4,9 @@ import { randomInteger, seededPrng } from "@quorate/base";
 import { MemberCluster } from "../../harness/member-cluster";
 import { leaderOf } from "../../harness/member-states";
 import { describeWithNetwork, TestNetwork } from "../networks/test-network";
-import type { KeptMembers } from "./healing/supervised-members";
+import type { SupervisedMembers } from "./healing/supervised-members";
 import { shuffled } from "./nemesis";
-import { judgeRound, type Play } from "./round";
+import { runAndCheckRound, type RoundContext } from "./round";
 import { startSites, untilWritable, WITHIN_MS } from "./site-members";
 
 /** From one election to the time after which the brokers have given up their routes. */
@@ -15,7 +15,7 @@ const FAULT_MS = [3000, 9000] as const;
 /** Each member has a site of the same name. */
 interface Sites {
   readonly network: TestNetwork;
-  readonly cluster: KeptMembers;
+  readonly cluster: SupervisedMembers;
   readonly leader: string;
   readonly one: string;
   readonly other: string;
@@ -39,13 +39,13 @@ const FAULTS: Readonly<Record<string, (sites: Sites) => Promise<void>>> = {
   },
   "the leader is killed while another site is cut off": async ({ network, cluster, leader, one, other }) => {
     await network.cut(one, leader, other);
-    await cluster.kept(leader).kill();
-    cluster.kept(leader).start();
+    await cluster.supervisorOf(leader).kill();
+    cluster.supervisorOf(leader).start();
     await untilWritable(cluster, other);
   },
 };
 
-async function play(seed: number, network: TestNetwork, cluster: KeptMembers, { loads, onProgress: note }: Play) {
+async function play(seed: number, network: TestNetwork, cluster: SupervisedMembers, { loads, onProgress: note }: RoundContext) {
   const prng = seededPrng(seed);
   for (const [name, start] of shuffled(prng, Object.entries(FAULTS))) {
     const leader = await leaderOf(cluster, WITHIN_MS);
@@ -76,7 +76,7 @@ describeWithNetwork("three sites that are 40 ms apart", () => {
       const seed = Number(process.env["QUORATE_SEED"] ?? Date.now() % 1_000_000);
       const command = `QUORATE_SEED=${seed} npm run test:all -- chaos/sites -t "${what}"`;
       await using network = await TestNetwork.create();
-      const { kind, text } = await judgeRound(
+      const { kind, text } = await runAndCheckRound(
         { seed, command, seconds: 0, workloads: ["register", "list-append", "leases", "kubernetes"] },
         () => undefined,
         async () => {
@@ -85,9 +85,9 @@ describeWithNetwork("three sites that are 40 ms apart", () => {
             cluster,
             ready: () => cluster.untilHealthy(WITHIN_MS),
             callEveryMs: 200,
-            play: (parts) => play(seed, network, cluster, parts),
+            runFaults: (parts) => play(seed, network, cluster, parts),
             exitViolations: () =>
-              cluster.ownExits.map(({ name, code }) => `${name} ended by itself with ${code}`),
+              cluster.unrequestedExits.map(({ name, code }) => `${name} ended by itself with ${code}`),
           };
         },
       );

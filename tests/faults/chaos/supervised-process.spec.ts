@@ -1,15 +1,15 @@
 import { devNull } from "node:os";
 
 import { eventually } from "../../harness/eventually";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 
 describe("KeptProcess", () => {
-  let kept: KeptProcess;
+  let kept: ManagedProcess;
   const untilReplaced = (pid: number): Promise<unknown> =>
     eventually("another process", { withinMs: 30_000 }, () => kept.pid !== pid && kept.pid);
 
   beforeEach(() => {
-    kept = new KeptProcess({ command: ["sleep", "600"], logPath: devNull });
+    kept = new ManagedProcess({ command: ["sleep", "600"], logPath: devNull });
     kept.start();
   });
   afterEach(() => kept.kill());
@@ -20,13 +20,13 @@ describe("KeptProcess", () => {
     kept.start();
     await killed;
     await untilReplaced(pid);
-    expect(kept.ownExits).toEqual([]);
+    expect(kept.unrequestedExits).toEqual([]);
   });
 
   it("notes a signal that it didn't send", async () => {
     const pid = kept.pid!;
     process.kill(pid, "SIGKILL");
     await untilReplaced(pid);
-    expect(kept.ownExits).toEqual([null]);
+    expect(kept.unrequestedExits).toEqual([null]);
   });
 });

@@ -19,9 +19,9 @@ import {
 import { losePower } from "../../harness/power-loss";
 import { relayStorage } from "../networks/storage-relay";
 import { describeWithNetwork, TestNetwork } from "../networks/test-network";
-import type { KeptMembers } from "./healing/supervised-members";
+import type { SupervisedMembers } from "./healing/supervised-members";
 import { shuffled } from "./nemesis";
-import { judgeRound, type Play } from "./round";
+import { runAndCheckRound, type RoundContext } from "./round";
 import { startSites, untilWritable, WITHIN_MS } from "./site-members";
 
 interface Store {
@@ -32,7 +32,7 @@ interface Store {
 
 interface Scene {
   readonly network: TestNetwork;
-  readonly cluster: KeptMembers;
+  readonly cluster: SupervisedMembers;
   readonly store: Store;
   readonly prng: Prng;
   readonly leader: string;
@@ -41,7 +41,7 @@ interface Scene {
 
 const FAULTS: Readonly<Record<string, (context: Scene) => Promise<void>>> = {
   "the follower is killed": async ({ cluster, leader, follower }) => {
-    await cluster.kept(follower).kill();
+    await cluster.supervisorOf(follower).kill();
     await untilWritable(cluster, leader);
   },
   "the leader loses power": async (context) => {
@@ -50,14 +50,14 @@ const FAULTS: Readonly<Record<string, (context: Scene) => Promise<void>>> = {
   },
   "both lose power, and only the follower returns": async (context) => {
     await Promise.all(context.cluster.members.map((name) => cutPower(context, name)));
-    context.cluster.kept(context.follower).start();
+    context.cluster.supervisorOf(context.follower).start();
     await untilWritable(context.cluster, context.follower);
   },
   "the leader is paused, and wakes behind a cut": async ({ network, cluster, leader, follower }) => {
-    cluster.kept(leader).pause();
+    cluster.supervisorOf(leader).pause();
     await untilWritable(cluster, follower);
     await network.cut(leader, follower);
-    cluster.kept(leader).resume();
+    cluster.supervisorOf(leader).resume();
     await untilOneServes(cluster);
   },
   "the sites are cut": async ({ network, cluster, leader, follower }) => {
@@ -93,11 +93,11 @@ const FAULTS: Readonly<Record<string, (context: Scene) => Promise<void>>> = {
 };
 
 async function cutPower({ cluster, prng }: Scene, name: string): Promise<void> {
-  await cluster.kept(name).kill();
+  await cluster.supervisorOf(name).kill();
   losePower(cluster.memberDir(name), { random: () => prng.next() / 2 ** 32 });
 }
 
-async function untilOneServes(cluster: KeptMembers): Promise<void> {
+async function untilOneServes(cluster: SupervisedMembers): Promise<void> {
   const serving = await eventually(
     "exactly one member to be ready",
     { withinMs: WITHIN_MS, everyMs: 500 },
@@ -112,7 +112,7 @@ async function untilOneServes(cluster: KeptMembers): Promise<void> {
   await untilWritable(cluster, serving);
 }
 
-async function untilProtected(cluster: KeptMembers): Promise<void> {
+async function untilProtected(cluster: SupervisedMembers): Promise<void> {
   // After several claims in a row, the leader waits 60 election timeouts before it renews the object. So that has a wait of its own.
   await untilWitnessOpen(cluster);
   await cluster.untilHealthy(WITHIN_MS);
@@ -120,7 +120,7 @@ async function untilProtected(cluster: KeptMembers): Promise<void> {
   await untilWitnessOpen(cluster);
 }
 
-async function untilWitnessOpen(cluster: KeptMembers): Promise<void> {
+async function untilWitnessOpen(cluster: SupervisedMembers): Promise<void> {
   // Each call starts a process, which holds up this one, and with it the relay to the bucket.
   await eventually("an open witness at both members", { withinMs: WITHIN_MS, everyMs: 1000 }, async () => {
     const statuses = await Promise.all(
@@ -134,7 +134,7 @@ async function untilWitnessOpen(cluster: KeptMembers): Promise<void> {
 
 async function play(
   context: Omit<Scene, "leader" | "follower">,
-  { loads, onProgress: note }: Play,
+  { loads, onProgress: note }: RoundContext,
 ): Promise<Map<string, number>> {
   const { network, cluster, store, prng } = context;
   for (const [name, fault] of shuffled(prng, Object.entries(FAULTS))) {
@@ -143,7 +143,7 @@ async function play(
     await fault({ ...context, leader, follower: cluster.members.find((member) => member !== leader)! });
     await network.heal();
     store.slow(0);
-    for (const member of cluster.members) cluster.kept(member).start();
+    for (const member of cluster.members) cluster.supervisorOf(member).start();
     note("healed");
     await untilProtected(cluster);
     await loads.renew();
@@ -190,7 +190,7 @@ describeWithNetwork("two sites with a witness", () => {
       const command = `QUORATE_SEED=${seed} npm run test:all -- chaos/witness -t "${what}"`;
       await using stack = new AsyncDisposableStack();
       const network = stack.use(await TestNetwork.create());
-      const { kind, text } = await judgeRound(
+      const { kind, text } = await runAndCheckRound(
         { seed, command, seconds: 0, workloads: ["register", "list-append", "leases", "kubernetes"] },
         () => undefined,
         async () => {
@@ -207,9 +207,9 @@ describeWithNetwork("two sites with a witness", () => {
             cluster,
             ready: () => untilProtected(cluster),
             callEveryMs: 200,
-            play: (parts) => play({ network, cluster, store, prng: seededPrng(seed) }, parts),
+            runFaults: (parts) => play({ network, cluster, store, prng: seededPrng(seed) }, parts),
             exitViolations: () =>
-              cluster.ownExits.map(({ name, code }) => `${name} ended by itself with ${code}`),
+              cluster.unrequestedExits.map(({ name, code }) => `${name} ended by itself with ${code}`),
           };
         },
       );

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { keepHistory } from "../../consistency/checkers/history-file";
+import { saveHistory } from "../../consistency/checkers/history-file";
 import { EMPTY_RUN, type RecordedRun } from "../../consistency/checkers/recorded-run";
 import type { ContainerCluster } from "./container-cluster";
 
@@ -51,6 +51,6 @@ async function keepEvidence(
     // Clients inside print their whole history, which is too long for a message.
     if (container.name !== "clients") shown.push(`-- last lines of ${container.name}`, ...lines);
   }
-  const check = keepHistory({ ...EMPTY_RUN, ...run });
+  const check = saveHistory({ ...EMPTY_RUN, ...run });
   return [...shown, `All logs are in ${directory}; the history so far: ${check}`].join("\n");
 }

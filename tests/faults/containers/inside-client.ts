@@ -1,6 +1,6 @@
 import { seededPrng } from "@quorate/base";
 
-import { historyLines } from "../../consistency/checkers/history-file";
+import { serializeHistory } from "../../consistency/checkers/history-file";
 import { HistoryRecorder } from "../../consistency/checkers/history-recorder";
 import { EMPTY_RUN } from "../../consistency/checkers/recorded-run";
 import { NatsStoreClient, GrpcStoreClient } from "../../consistency/workloads/store-client";
@@ -28,7 +28,7 @@ async function main(settings: InsideSettings): Promise<void> {
   console.log("clients run");
   await new Promise((resolve) => process.once("SIGTERM", resolve));
   await running.abandon();
-  process.stdout.write(historyLines({ ...EMPTY_RUN, title: "inside", operations: recorder.operations }), () =>
+  process.stdout.write(serializeHistory({ ...EMPTY_RUN, title: "inside", operations: recorder.operations }), () =>
     process.exit(0),
   );
 }

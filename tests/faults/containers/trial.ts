@@ -103,7 +103,7 @@ export class Trial implements AsyncDisposable {
     return await this.#guarded(async () => {
       await this.loads.stop();
       const inside = await this.inside.collected();
-      const collected = await this.history.collected();
+      const collected = await this.history.collectRun();
       const run = { ...collected, operations: [...collected.operations, ...inside] };
       this.#run = run;
       const states = await settledMemberStates(this.cluster, SETTLED_WITHIN_MS);

@@ -8,13 +8,13 @@ import {
   diskFaultsEnvironment,
   failSyncs,
   failWrites,
-  faultsDone,
+  injectedFaultCount,
   fillDisk,
   lieAboutSyncs,
   startRecordingSyncs,
   release,
   stallSyncs,
-  syncsDone,
+  recordedSyncs,
 } from "../../harness/disk-faults";
 import { eventually } from "../../harness/eventually";
 import { losePower } from "../../harness/power-loss";
@@ -172,7 +172,7 @@ describeWithPreloading("a faulty disk", () => {
     losePower(disk());
 
     expect(contents()).toEqual({ log: "one " });
-    expect(faultsDone(disk())).toBe(1);
+    expect(injectedFaultCount(disk())).toBe(1);
   });
 
   it("fails only below the given path", async () => {
@@ -215,7 +215,7 @@ describeWithPreloading("a faulty disk", () => {
     stallSyncs(disk());
     let ended = false;
     const sync = writer.does({ do: "sync", path: "log" }).then(() => (ended = true));
-    await eventually("the sync to hang", { withinMs }, () => faultsDone(disk()) === 1);
+    await eventually("the sync to hang", { withinMs }, () => injectedFaultCount(disk()) === 1);
     expect(ended).toBe(false);
     release(disk());
     await sync;
@@ -238,7 +238,7 @@ describeWithPreloading("a faulty disk", () => {
     await writer.does({ do: "datasync", path: "log" });
     await writer.does({ do: "sync-folder", path: "." });
 
-    expect(syncsDone(disk())).toEqual(["fdatasync log", "fsync "]);
+    expect(recordedSyncs(disk())).toEqual(["fdatasync log", "fsync "]);
   });
 
   it("can report a sync that it didn't do", async () => {

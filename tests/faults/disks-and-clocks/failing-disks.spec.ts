@@ -1,12 +1,12 @@
 import { LoadedCluster } from "../../e2e/support/loaded-cluster";
 import {
   failSyncs,
-  faultsDone,
+  injectedFaultCount,
   fillDisk,
   startRecordingSyncs,
   release,
   stallSyncs,
-  syncsDone,
+  recordedSyncs,
   type DiskPart,
 } from "../../harness/disk-faults";
 import { describeWithPreloading } from "../../harness/preloaded-library";
@@ -44,7 +44,7 @@ describeWithPreloading("a cluster of three whose disks fail", () => {
       await scene.expectAllAlike();
       // The data of the failed sync is in the page cache, but not on the disk.
       await cutPower(cluster, cluster.members);
-      await Promise.all(cluster.members.map((name) => cluster.tell("start", name)));
+      await Promise.all(cluster.members.map((name) => cluster.control("start", name)));
       await load.untilAcknowledged(50, withinMs);
       await load.stop();
 
@@ -60,19 +60,19 @@ describeWithPreloading("a cluster of three whose disks fail", () => {
     const load = scene.load("full/", 8);
     await load.untilAcknowledged(50, withinMs);
     const ends = new Map(cluster.members.map((name) => [name, endings(name).length]));
-    const faults = new Map(cluster.members.map((name) => [name, faultsDone(diskOf(cluster, name))]));
+    const faults = new Map(cluster.members.map((name) => [name, injectedFaultCount(diskOf(cluster, name))]));
     for (const name of cluster.members) fillDisk(diskOf(cluster, name));
     // Once two members have ended, the third gets no entry and no vote, so it may never write again.
     await eventually("a majority to end, and every member whose write failed", { withinMs }, () => {
       const running = cluster.members.filter((name) => endings(name).length === ends.get(name));
       return (
-        running.length < 2 && running.every((name) => faultsDone(diskOf(cluster, name)) === faults.get(name))
+        running.length < 2 && running.every((name) => injectedFaultCount(diskOf(cluster, name)) === faults.get(name))
       );
     });
     const acknowledged = load.acknowledged.length;
     for (const name of cluster.members) release(diskOf(cluster, name));
     // The supervisor may have given a member up, or may be starting it.
-    for (const name of cluster.members) await cluster.tell("start", name).catch(() => undefined);
+    for (const name of cluster.members) await cluster.control("start", name).catch(() => undefined);
     await load.untilAcknowledged(50, withinMs);
     await load.stop();
 
@@ -89,9 +89,9 @@ describeWithPreloading("a cluster of three whose disks fail", () => {
     await load.untilAcknowledged(50, withinMs);
     const leader = await leaderOf(cluster, withinMs);
     const disk = diskOf(cluster, leader);
-    const before = faultsDone(disk);
+    const before = injectedFaultCount(disk);
     stallSyncs(disk);
-    await eventually("a sync to hang", { withinMs }, () => faultsDone(disk) > before);
+    await eventually("a sync to hang", { withinMs }, () => injectedFaultCount(disk) > before);
     const from = performance.now();
     await load.untilAcknowledged(100, withinMs);
     const gapMs = performance.now() - from;
@@ -114,7 +114,7 @@ describeWithPreloading("a cluster of three whose disks fail", () => {
     const logSyncs = async (work: () => Promise<unknown>): Promise<number> => {
       disks.forEach(startRecordingSyncs);
       await work();
-      return disks.flatMap(syncsDone).filter((line) => /^fdatasync raft\/\d+\.log$/.test(line)).length;
+      return disks.flatMap(recordedSyncs).filter((line) => /^fdatasync raft\/\d+\.log$/.test(line)).length;
     };
 
     const alone = await logSyncs(async () => {

@@ -5,7 +5,7 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 import { inheritedEnvironment, killAndWait, succeed } from "../../harness/child-process";
-import { diskFaultsEnvironment, startRecordingSyncs, release, stallSyncs, syncsDone } from "../../harness/disk-faults";
+import { diskFaultsEnvironment, startRecordingSyncs, release, stallSyncs, recordedSyncs } from "../../harness/disk-faults";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
@@ -71,7 +71,7 @@ describeWithPreloading("a load that is killed, or loses power,", () => {
       const ended = once(child, "exit");
       await untilSyncs(dataDir, syncs, () => child.exitCode !== null);
       await (syncs === Infinity ? ended : killAndWait(child));
-      const done = syncsDone(dataDir).length;
+      const done = recordedSyncs(dataDir).length;
       if (losesPower) losePower(dataDir);
       release(dataDir);
       if (readdirSync(dataDir).length === 0) return { done, outcome: "nothing" };
@@ -104,7 +104,7 @@ describeWithPreloading("a load that is killed, or loses power,", () => {
       target.start("m1");
       await untilSyncs(dataDir, syncs, () => target.logOf("m1").includes("serving client requests"));
       await target.kill("m1");
-      const done = syncsDone(dataDir).length;
+      const done = recordedSyncs(dataDir).length;
       if (losesPower) losePower(dataDir);
       release(dataDir);
       target.start("m1");
@@ -146,7 +146,7 @@ function untilSyncs(dataDir: string, syncs: number, isDone: () => boolean): Prom
   return eventually(
     `${syncs} syncs`,
     { withinMs, everyMs: 2 },
-    () => isDone() || syncsDone(dataDir).length >= syncs,
+    () => isDone() || recordedSyncs(dataDir).length >= syncs,
   );
 }
 

@@ -38,7 +38,7 @@ describeWithPreloading("the power of all members", () => {
         const lost = await cutPower(cluster, cluster.members, loss % 2 === 1 ? { random } : {});
         bytes += lost.bytes;
         for (const name of cluster.members) release(diskOf(cluster, name));
-        await Promise.all(cluster.members.map((name) => cluster.tell("start", name)));
+        await Promise.all(cluster.members.map((name) => cluster.control("start", name)));
       }
       await load.untilAcknowledged(150, withinMs);
       await load.stop();
@@ -58,14 +58,14 @@ describeWithPreloading("the power of all members", () => {
     await using scene = await LoadedCluster.start(await onFaultyDisks({ members: 1, flags }), withinMs);
     const { cluster } = scene;
     const disk = diskOf(cluster, "n1");
-    await cluster.tell("kill", "n1");
+    await cluster.control("kill", "n1");
     rmSync(join(disk, "state"), { recursive: true });
     markAllDurable(disk);
-    await cluster.tell("start", "n1");
+    await cluster.control("start", "n1");
     const load = scene.load("anew/", 2); // many entries
     await load.untilAcknowledged(400, withinMs);
     await cutPower(cluster, ["n1"]);
-    await cluster.tell("start", "n1");
+    await cluster.control("start", "n1");
     await load.untilAcknowledged(50, withinMs);
     await load.stop();
 
@@ -86,7 +86,7 @@ describeWithPreloading("the power of all members", () => {
       () => scene.snapshotsOf(member) > installed,
     ];
     for (const [at, isThere] of steps.entries()) {
-      await cluster.tell("kill", member);
+      await cluster.control("kill", member);
       const killedAt = performance.now();
       const load = scene.load(`step-${at}/`, 1); // one entry for each write
       await eventually("writes whose entries are kept for nobody", { withinMs }, () => {
@@ -94,11 +94,11 @@ describeWithPreloading("the power of all members", () => {
       });
       await load.stop();
       stallSyncs(disk, { eachMs: syncMs });
-      await cluster.tell("start", member);
+      await cluster.control("start", member);
       await eventually(`step ${at} of a snapshot`, { withinMs, everyMs: 2 }, isThere);
       await cutPower(cluster, [member]);
       release(disk);
-      await cluster.tell("start", member);
+      await cluster.control("start", member);
     }
 
     await scene.expectAllAlike();
@@ -113,7 +113,7 @@ describeWithPreloading("the power of all members", () => {
     await load.untilAcknowledged(100, withinMs);
     await load.stop();
     await cutPower(cluster, ["n1"]);
-    await cluster.tell("start", "n1");
+    await cluster.control("start", "n1");
     await cluster.untilWritable(withinMs);
 
     const missing = (await load.violations()).filter((violation) => violation.includes("is missing"));

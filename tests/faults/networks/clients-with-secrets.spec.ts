@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { listApplications, writeNewCredentials } from "@quorate/broker";
+import { writeSecretList, writeNewCredentials } from "@quorate/broker";
 import { nodeExecutable } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority, writePair } from "../../harness/test-authority";
@@ -15,7 +15,7 @@ describeWithNetwork("a NATS client with a secret", () => {
       const [secret, ca, cert, key] = [path("client-app.nkey"), path("ca"), path("cert"), path("key")];
       const authority = new TestAuthority("ca");
       writeNewCredentials(secret);
-      listApplications(directory.path, ["client-app"], []);
+      writeSecretList(directory.path, ["client-app"], []);
       writeFileSync(ca, authority.pair.cert);
       writePair({ cert, key }, authority.issue({ commonName: "m1", hosts: ["m1"] }));
       await using network = await TestNetwork.create();
@@ -53,7 +53,7 @@ describeWithNetwork("a NATS client with a secret", () => {
     async (_what, command) => {
       await using directory = await temporaryDirectory("secrets");
       writeNewCredentials(join(directory.path, "client-app.nkey"));
-      listApplications(directory.path, ["client-app"], []);
+      writeSecretList(directory.path, ["client-app"], []);
       await using network = await TestNetwork.create();
       const member = await network.addHost("m1", "10.9.0.1/24");
       await member.shell(command);

@@ -5,7 +5,7 @@ import { writeFile } from "node:fs/promises";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
-import { CapturedOutput, killAndWait, run, succeed, type Finished } from "../../harness/child-process";
+import { CapturedOutput, killAndWait, run, succeed, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { SMALL_BALLAST } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -51,7 +51,7 @@ export class Host {
     return stdout;
   }
 
-  run(...command: string[]): Promise<Finished> {
+  run(...command: string[]): Promise<ProcessResult> {
     return run("nsenter", this.#enter(command), { timeoutMs: COMMAND_MS });
   }
 
@@ -83,7 +83,7 @@ export class Host {
   }
 
   /** Runs a command of `quorate` against the member on this host. */
-  quorate(...words: string[]): Promise<Finished> {
+  quorate(...words: string[]): Promise<ProcessResult> {
     return this.run(...QUORATE, ...words, "--endpoints", "127.0.0.1:2379");
   }
 

@@ -63,7 +63,7 @@ export async function healRolledBackDisk(site: Site): Promise<void> {
 export async function keepWritesOfOnlyHolder(site: Site, keptPath: string): Promise<void> {
   const { operator, names } = site;
   const [holder, rolledBack, lagging] = names;
-  await operator.lead(holder);
+  await operator.moveLeaderTo(holder);
   await site.kill(lagging);
   await operator.write(holder);
   site.signal(rolledBack, "SIGSTOP");
@@ -73,7 +73,7 @@ export async function keepWritesOfOnlyHolder(site: Site, keptPath: string): Prom
   await site.kill(rolledBack);
   await site.stop(holder);
   rollBack();
-  operator.giveUp(writes);
+  operator.acceptLossOf(writes);
   site.start(rolledBack, lagging);
   await operator.write(rolledBack);
 
@@ -87,13 +87,13 @@ export async function keepWritesOfOnlyHolder(site: Site, keptPath: string): Prom
 export async function cutOffOneMember(site: Site): Promise<void> {
   const { operator, names } = site;
   const [leader, , alone] = names;
-  await operator.lead(leader);
+  await operator.moveLeaderTo(leader);
   {
     using _cut = await site.cutOff(alone);
     await operator.write(leader);
     await operator.until(`${alone} to be not ready`, async () => !(await operator.isReady(alone)));
     const [atLeader, atAlone] = await Promise.all([
-      operator.untilDoctor(leader, "count no reserve", ({ reserve }) => reserve === 0),
+      operator.untilDoctor(leader, "count no reserve", ({ faultTolerance: reserve }) => reserve === 0),
       // With one follower left, a busy machine may cost the leader its term, and doctor then finds no leader anywhere.
       operator.untilDoctor(alone, "find the others' leader", ({ problems }) =>
         problems.includes("sees no leader"),
@@ -111,7 +111,7 @@ export async function cutOffOneMember(site: Site): Promise<void> {
 export async function loseMemberDuringHealing(site: Site): Promise<void> {
   const { operator, names } = site;
   const [survivor, dying, healing] = names;
-  await operator.lead(survivor);
+  await operator.moveLeaderTo(survivor);
   await site.kill(healing);
   wipe(site, healing);
   site.start(healing);

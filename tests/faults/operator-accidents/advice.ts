@@ -3,11 +3,11 @@ import { rmSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
 import { inheritedEnvironment, CapturedOutput, killAndWait, succeed } from "../../harness/child-process";
-import { ROOT_LOGIN, WRITTEN, type Operator, type Write } from "../../harness/operator";
+import { ROOT_LOGIN, WRITTEN_PREFIX, type Operator, type Write } from "../../harness/operator";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";
-import { repeatable } from "../../harness/membership-change";
+import { retryableChange } from "../../harness/membership-change";
 
 /** Returns the commands that an advice quotes and that begin with these words. */
 export function commandsIn(advice: string, start: string): string[] {
@@ -19,7 +19,7 @@ export function commandsIn(advice: string, start: string): string[] {
 /** Runs a quoted command with `quorate`, which has the commands of etcdctl, at a member until the cluster accepts it. @returns Its output. */
 export async function follow(operator: Operator, name: string, command: string): Promise<string> {
   const [, ...words] = command.split(" ");
-  const attempt = repeatable(words[1]!, async () => {
+  const attempt = retryableChange(words[1]!, async () => {
     const { exitCode, stdout, stderr } = await operator.quorate(name, ...words);
     if (exitCode !== 0) throw new Error(stderr);
     return stdout;
@@ -64,7 +64,7 @@ export async function readKeptWrites(
   for (const report of [text, problems]) expect(report).toMatch(revisions);
   const untilQuarantined = (value: number): Promise<unknown> =>
     operator.until(`${holder} to show quorate_writes_quarantined ${value}`, async () =>
-      (await operator.page(holder, "/metrics")).includes(`\nquorate_writes_quarantined ${value}\n`),
+      (await operator.httpGet(holder, "/metrics")).includes(`\nquorate_writes_quarantined ${value}\n`),
     );
   expect({ exitCode, problems }).toMatchObject({ exitCode: isGivenUp ? 0 : 1 });
   await untilQuarantined(isGivenUp ? 0 : 1);
@@ -91,7 +91,7 @@ async function keysBehind(operator: Operator, command: string): Promise<string[]
   const output = new CapturedOutput(child);
   const get = [
     "get",
-    WRITTEN,
+    WRITTEN_PREFIX,
     "--prefix",
     "--keys-only",
     `--endpoints=127.0.0.1:${clientPort}`,

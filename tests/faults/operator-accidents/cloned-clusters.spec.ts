@@ -18,7 +18,7 @@ function walk(
 ): void {
   it(title, async () => {
     await using cluster = await SecuredMembers.plan({ members: 3, flags: ["--auto-heal"], ...options });
-    await cluster.found();
+    await cluster.bootstrap();
     await test(cluster);
   });
 }
@@ -71,12 +71,12 @@ describe("a copy of a whole cluster", () => {
       await cluster.kill("m4");
 
       for (const [at, copy] of copies.entries()) members.start(copy, "--moved-from", members.planOf(THREE[at]!).peerUrl);
-      for (const copy of copies) operator.giveUp([await operator.write(copy)]);
+      for (const copy of copies) operator.acceptLossOf([await operator.write(copy)]);
       const [command = ""] = commandsIn(members.logOf("m4"), "--force-new-cluster");
       // The copies get the later term and the later starts, as they would in weeks of use.
       await cluster.kill(...copies);
       start(cluster, ...copies);
-      operator.giveUp([await operator.write("m4")]);
+      operator.acceptLossOf([await operator.write("m4")]);
 
       start(cluster, ...THREE);
       await operator.write("m1");
@@ -137,7 +137,7 @@ describe("a member that has only moved", () => {
     await operator.untilDoctor(
       "m1",
       "find all in place",
-      (found) => found.reserve === 1 && !found.problems.includes("it runs at"),
+      (found) => found.faultTolerance === 1 && !found.problems.includes("it runs at"),
     );
   });
 });
@@ -149,12 +149,12 @@ describe("machines that go back to images of different moments", () => {
     await cluster.kill(...THREE);
     for (const name of ["m1", "m2"]) cpSync(cluster.pathOf(name), image(name), { recursive: true });
     start(cluster, ...THREE);
-    for (const name of [...THREE, ...THREE]) await operator.lead(name);
+    for (const name of [...THREE, ...THREE]) await operator.moveLeaderTo(name);
     const writes = [await operator.write("m3"), await operator.write("m3")];
     await members.stop("m3");
     await cluster.kill("m1", "m2");
     for (const name of ["m1", "m2"]) swap(cluster.pathOf(name), image(name));
-    operator.giveUp(writes);
+    operator.acceptLossOf(writes);
     start(cluster, "m1", "m2");
     await operator.write("m1");
 
@@ -174,7 +174,7 @@ describe("machines that go back to images of different moments", () => {
     await cluster.kill("m3");
     cpSync(cluster.pathOf("m3"), image, { recursive: true });
     members.start("m3");
-    await operator.lead("m3");
+    await operator.moveLeaderTo("m3");
     await operator.write("m2");
     await cluster.kill("m1", "m3");
     swap(cluster.pathOf("m3"), image);
@@ -237,7 +237,7 @@ describe("a recovered cluster that is lost", () => {
     const { members, operator } = cluster;
     // With a write that the new cluster lacks, m2 can't follow with its data.
     await cluster.kill("m1");
-    operator.giveUp([await operator.write("m2")]);
+    operator.acceptLossOf([await operator.write("m2")]);
     await cluster.kill("m2", "m3");
     expect(await cluster.recover("m1")).toMatchObject({ exitCode: 0 });
     members.start("m1");

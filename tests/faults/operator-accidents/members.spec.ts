@@ -26,7 +26,7 @@ const ALREADY_RUNNING = 75;
 function walk(title: string, plan: MemberSiteOptions, test: (site: MemberSite) => Promise<void>): void {
   it(title, async () => {
     await using site = await MemberSite.plan(plan);
-    await site.cluster.found();
+    await site.cluster.bootstrap();
     await test(site);
   });
 }
@@ -63,7 +63,7 @@ describe("the only initial member of a grown cluster", () => {
 
       await site.stop("m1");
       renameSync(site.diskOf("m1"), `${site.diskOf("m1")}.moved`);
-      operator.giveUp([ofEmpty]);
+      operator.acceptLossOf([ofEmpty]);
       startJoining(site, "m1", "m2");
       await operator.untilHealthy(names);
     },
@@ -118,7 +118,7 @@ describe("members with --auto-heal", () => {
 
       await site.stop("m1");
       wipe(site, "m1");
-      operator.giveUp([ofEmpty]);
+      operator.acceptLossOf([ofEmpty]);
       startJoining(site, "m1", "m2");
       await operator.untilHealthy(names);
     },
@@ -151,7 +151,7 @@ describe("members without --auto-heal", () => {
     const formerId = await rollBackPastStart(site);
     await operator.until("m3 to end", () => members.hasEnded("m3"));
     expect(await members.ended("m3")).toBe(FENCED);
-    await operator.untilDoctor("m1", "count no reserve", ({ reserve }) => reserve === 0);
+    await operator.untilDoctor("m1", "count no reserve", ({ faultTolerance: reserve }) => reserve === 0);
 
     const advice = site.logOf("m3");
     const [remove = "", add = "", promote = ""] = commandsIn(advice, "etcdctl member ");
@@ -169,7 +169,7 @@ describe("members without --auto-heal", () => {
     { flags: ["--election-timeout=1500", "--write-batches-in-flight=64"] },
     async (site) => {
       const { cluster, operator, names } = site;
-      await operator.lead("m1");
+      await operator.moveLeaderTo("m1");
       for (const name of ["m2", "m3"]) site.signal(name, "SIGSTOP");
       // Puts that arrive together share a log entry, so a call that needs no majority goes between them.
       for (let at = 0; at < 30; at += 1) {
@@ -205,7 +205,7 @@ describe("members without --auto-heal", () => {
     {},
     async (site) => {
       const { cluster, operator, names } = site;
-      await operator.lead("m2");
+      await operator.moveLeaderTo("m2");
       await site.stop("m1");
       const writes = await writeSome(site, "m2");
       await site.kill("m3");
@@ -215,7 +215,7 @@ describe("members without --auto-heal", () => {
         exitCode: 0,
         stdout: expect.stringContaining("May be lost"),
       });
-      operator.giveUp(writes);
+      operator.acceptLossOf(writes);
       site.start("m1");
       await operator.write("m1");
 

@@ -51,27 +51,27 @@ export class ApartSite implements Site, OperatedCluster, AsyncDisposable {
 
   /** Gives a flag of a process another value for all later starts. */
   setFlag(name: string, flag: string, value: string): void {
-    const kept = this.cluster.kept(name);
+    const kept = this.cluster.supervisorOf(name);
     kept.replan({ command: kept.command.map((word, at, all) => (all[at - 1] === flag ? value : word)) });
   }
 
   start(...names: readonly string[]): void {
     for (const name of names) {
       this.#logStarts.set(name, this.cluster.logOf(name).length);
-      this.cluster.kept(name).start();
+      this.cluster.supervisorOf(name).start();
     }
   }
 
   async kill(...names: readonly string[]): Promise<void> {
-    await Promise.all(names.map((name) => this.cluster.kept(name).kill()));
+    await Promise.all(names.map((name) => this.cluster.supervisorOf(name).kill()));
   }
 
   async stop(name: string): Promise<void> {
-    await this.cluster.kept(name).kill("SIGTERM");
+    await this.cluster.supervisorOf(name).kill("SIGTERM");
   }
 
   signal(name: string, signal: "SIGSTOP" | "SIGCONT"): void {
-    const pid = this.cluster.kept(name).pid!;
+    const pid = this.cluster.supervisorOf(name).pid!;
     if (signal === "SIGSTOP") freeze(pid);
     else process.kill(pid, signal);
   }

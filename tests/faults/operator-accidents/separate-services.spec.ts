@@ -47,7 +47,7 @@ describe("services apart", () => {
       // Gateways and fan-outs that have met the empty cluster first stay with it, and their logs ask for a restart.
       await site.kill("n1", ...fronts);
       renameSync(site.diskOf("n1"), `${site.diskOf("n1")}.moved`);
-      operator.giveUp([ofEmpty]);
+      operator.acceptLossOf([ofEmpty]);
       site.start("n1", ...fronts);
       await operator.untilHealthy(names);
     },
@@ -93,7 +93,7 @@ describe("services apart", () => {
     await site.kill(...names, ...fronts);
     for (const name of [...names, ...fronts]) site.setFlag(name, "--cluster", "forced");
     for (const name of names) site.setFlag(name, "--cluster-id", "f0");
-    const survivor = cluster.kept("n1");
+    const survivor = cluster.supervisorOf("n1");
     survivor.replan({ command: [...survivor.command, "--force-new-cluster"] });
     site.start("n1", ...fronts);
     await operator.write("n1");

@@ -18,7 +18,7 @@ function walk(title: string, brokers: string, test: (cluster: SecuredMembers) =>
         : undefined;
     await using cluster = await SecuredMembers.plan({ members: 3 });
     if (shared !== undefined) cluster.useBroker(shared.brokers[0]!.url);
-    await cluster.found();
+    await cluster.bootstrap();
     await cluster.kill(...cluster.names);
     const flags = shared === undefined ? [] : [`--nats-url=${shared.brokers[0]!.url}`];
     expect(await cluster.recover("m1", undefined, ...flags)).toMatchObject({ exitCode: 0 });
@@ -61,7 +61,7 @@ describe.each(["their own brokers", "--nats-url"])("members", (brokers) => {
     const { operator } = cluster;
     const { ofOld } = await split(cluster);
     expect(await cluster.recover("m1", undefined, "--keep")).toMatchObject({ exitCode: 0 });
-    operator.giveUp([ofOld]);
+    operator.acceptLossOf([ofOld]);
     await operator.untilConverged(cluster.names);
     expect((await operator.untilListed("m2")).keys).not.toContain(ofOld.key);
     await operator.untilDoctor("m2", "name the lost write", ({ problems }) =>
@@ -73,7 +73,7 @@ describe.each(["their own brokers", "--nats-url"])("members", (brokers) => {
     const { operator } = cluster;
     const { ofNew } = await split(cluster);
     expect(await cluster.recover("m2", undefined, "--keep", "--use=m2")).toMatchObject({ exitCode: 0 });
-    operator.giveUp([ofNew]);
+    operator.acceptLossOf([ofNew]);
     await operator.untilConverged(cluster.names);
     expect((await operator.untilListed("m1")).keys).not.toContain(ofNew.key);
     expect((await operator.write("m1")).revision).toBeGreaterThan(ofNew.revision);

@@ -4,7 +4,7 @@ import { LinkedBrokers } from "../../harness/linked-brokers";
 import { ROOT_LOGIN } from "../../harness/operator";
 import { SecuredMembers } from "../../harness/secured-members";
 import { temporaryDirectory } from "../../harness/temporary-directory";
-import { succeed, twoSites, untilLeaderMissed, untilSwitchable } from "../../harness/two-sites";
+import { succeed, startTwoSites, untilLeaderMissed, untilSwitchable } from "../../harness/two-sites";
 import { ApartSite } from "./separate-services-site";
 
 const TEST_MS = 600_000;
@@ -21,7 +21,7 @@ describe("a standby site", () => {
         flags: ["--election-timeout=2000"],
       });
       const { operator } = cluster;
-      await twoSites(cluster, sites.east);
+      await startTwoSites(cluster, sites.east);
       await operator.until(
         "status to show the lag",
         async () =>
@@ -83,7 +83,7 @@ describe("a standby site", () => {
       await using cluster = await SecuredMembers.plan({ members: 1, spare: 2 });
       const { members, operator } = cluster;
       if (shared !== undefined) cluster.useBroker(shared.brokers[0]!.url);
-      await twoSites(cluster, ["m2", "m3"]);
+      await startTwoSites(cluster, ["m2", "m3"]);
       await succeed(operator, "m1", "user", "add", "guest:guest");
       const { ID: lease } = await operator.client("m1").leaseGrant({ TTL: 600 });
 
@@ -93,7 +93,7 @@ describe("a standby site", () => {
       await operator.untilStored("m3", last);
       await members.stop("m3");
       const lost = await operator.write("m1");
-      operator.giveUp([lost]);
+      operator.acceptLossOf([lost]);
       await cluster.kill("m1");
       members.start("m2");
       members.start("m3");
@@ -146,7 +146,7 @@ describe("a standby site", () => {
     async () => {
       await using cluster = await SecuredMembers.plan({ members: 1, spare: 2 });
       const { members, operator } = cluster;
-      await twoSites(cluster, ["m2", "m3"]);
+      await startTwoSites(cluster, ["m2", "m3"]);
       await cluster.kill("m1");
       const source = await untilLeaderMissed(operator, "m2");
       const other = source === "m2" ? "m3" : "m2";
@@ -154,7 +154,7 @@ describe("a standby site", () => {
       await cluster.untilLogged(source, "starts again");
       members.signal(other, "SIGSTOP");
       const lost = await operator.write(source);
-      operator.giveUp([lost]);
+      operator.acceptLossOf([lost]);
       await cluster.kill(source);
       members.signal(other, "SIGCONT");
       await first;
@@ -197,7 +197,7 @@ describe("a standby site", () => {
       site.start(...standbys);
       await operator.write("n1");
       for (const name of names)
-        cluster.kept(name).replan({ command: [...cluster.kept(name).command, "--site", "west"] });
+        cluster.supervisorOf(name).replan({ command: [...cluster.supervisorOf(name).command, "--site", "west"] });
       site.start(...names);
       await untilSwitchable(operator, "n1", "west", names);
       await succeed(operator, "n1", "site", "switch", "west");

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { SecuredMembers, type SecuredOptions } from "../../harness/secured-members";
 import { TcpLink } from "../../harness/tcp-link";
 import { temporaryDirectory } from "../../harness/temporary-directory";
-import { BOTH, isOpen, notesOf, untilNoted, untilOneObject, untilProtected } from "../../harness/witnessed-pair";
+import { BOTH_MEMBERS, isOpen, notesOf, untilNoted, untilOneObject, untilProtected } from "../../harness/witnessed-pair";
 import { snapshotDisk } from "./accidents";
 
 jest.setTimeout(600_000);
@@ -23,7 +23,7 @@ function plan(store: string, options: Omit<SecuredOptions, "members"> = {}): Pro
 /** Waits until m1 leads, and either member may be lost. @returns The path of the object. */
 async function settle(cluster: SecuredMembers, store: string): Promise<string> {
   await untilProtected(cluster);
-  await cluster.operator.lead("m1");
+  await cluster.operator.moveLeaderTo("m1");
   return join(store, await untilOneObject(cluster, store));
 }
 
@@ -32,14 +32,14 @@ describe("two members with a witness", () => {
     await using store = await temporaryDirectory("witness");
     await using cluster = await plan(store.path, { flags: ["--auto-heal"] });
     const { members, operator } = cluster;
-    await cluster.found();
+    await cluster.bootstrap();
     const object = await settle(cluster, store.path);
     members.signal("m2", "SIGSTOP");
     const rollBack = snapshotDisk({ diskOf: (name) => cluster.pathOf(name) }, "m2");
     members.signal("m2", "SIGCONT");
     await operator.write("m1");
     await untilNoted(cluster, store.path);
-    await cluster.kill(...BOTH);
+    await cluster.kill(...BOTH_MEMBERS);
     rollBack();
 
     members.start("m2");
@@ -62,11 +62,11 @@ describe("two members with a witness", () => {
     await using store = await temporaryDirectory("witness");
     await using cluster = await plan(store.path);
     const { members, operator } = cluster;
-    await cluster.found();
-    for (const [booting, late] of [BOTH, BOTH.toReversed()]) {
+    await cluster.bootstrap();
+    for (const [booting, late] of [BOTH_MEMBERS, BOTH_MEMBERS.toReversed()]) {
       const object = await settle(cluster, store.path);
       await operator.untilStored("m2", await operator.write("m1"));
-      expect(await Promise.all(BOTH.map((name) => members.stop(name)))).toEqual(["SIGTERM", "SIGTERM"]);
+      expect(await Promise.all(BOTH_MEMBERS.map((name) => members.stop(name)))).toEqual(["SIGTERM", "SIGTERM"]);
       expect(isOpen(object)).toBe(true);
       expect(notesOf(object)).toMatchObject([{ isStopped: true }, { isStopped: true }]);
       members.start(booting!);
@@ -85,8 +85,8 @@ describe("two members with a witness", () => {
       exitCode: 0,
       stdout: expect.stringContaining("No acknowledged write is missing: m1 stopped in order"),
     });
-    for (const name of BOTH) members.start(name);
-    await operator.untilConverged(BOTH);
+    for (const name of BOTH_MEMBERS) members.start(name);
+    await operator.untilConverged(BOTH_MEMBERS);
     expect(recovery.stdout).not.toMatch(/LOST|May be lost/);
   });
 
@@ -105,7 +105,7 @@ describe("two members with a witness", () => {
       const advertise = `--advertise-client-urls=https://${LINK_HOST}:${port}`;
       members.replan(name, { environment, flags: [...flags, advertise] });
     }
-    await cluster.found();
+    await cluster.bootstrap();
     const object = await settle(cluster, store.path);
     const expectRefusal = async (): Promise<void> => {
       expect(await cluster.recover("m2")).toMatchObject({
@@ -145,8 +145,8 @@ describe("two members with a witness", () => {
     await using cluster = await plan("/proc/self/cwd/mount");
     const { members, operator } = cluster;
     const [share, mount, ownDisk] = [pathOf("share"), pathOf("m1", "mount"), pathOf("own-disk")];
-    for (const path of [share, ownDisk, ...BOTH.map((name) => pathOf(name))]) mkdirSync(path);
-    for (const name of BOTH) {
+    for (const path of [share, ownDisk, ...BOTH_MEMBERS.map((name) => pathOf(name))]) mkdirSync(path);
+    for (const name of BOTH_MEMBERS) {
       symlinkSync(share, pathOf(name, "mount"));
       members.runIn(name, pathOf(name));
     }
@@ -155,18 +155,18 @@ describe("two members with a witness", () => {
       renameSync(`${mount}.new`, mount);
     };
     const untilReported = async (available: 0 | 1): Promise<void> => {
-      for (const name of BOTH)
+      for (const name of BOTH_MEMBERS)
         await operator.until(`${name} to report the witness's availability as ${available}`, async () => {
-          const health = await operator.page(name, "/health");
+          const health = await operator.httpGet(name, "/health");
           expect(health).toContain('"health":"true"');
           expect(health).toMatch(available ? /"reason":""/ : /NO RESERVE: the witness can't be used/);
-          expect(await operator.page(name, "/metrics")).toContain(
+          expect(await operator.httpGet(name, "/metrics")).toContain(
             `\nquorate_witness_available ${available}\n`,
           );
           return true;
         });
     };
-    await cluster.found();
+    await cluster.bootstrap();
     const object = await settle(cluster, share);
 
     mountAtLeader(ownDisk);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { SecuredMembers } from "../../harness/secured-members";
 import { temporaryDirectory } from "../../harness/temporary-directory";
 import { succeed } from "../../harness/two-sites";
-import { BOTH, untilProtected } from "../../harness/witnessed-pair";
+import { BOTH_MEMBERS, untilProtected } from "../../harness/witnessed-pair";
 
 const TEST_MS = 600_000;
 
@@ -16,20 +16,20 @@ describe("two members with a witness", () => {
       const flags = [`--witness=file://${store.path}`, "--auto-heal", "--election-timeout=1000"];
       await using cluster = await SecuredMembers.plan({ members: 2, flags });
       const { members, operator } = cluster;
-      await cluster.found();
+      await cluster.bootstrap();
       await untilProtected(cluster);
-      await operator.lead("m1");
+      await operator.moveLeaderTo("m1");
 
       await cluster.kill("m2");
       await operator.write("m1");
       const { problems } = await operator.doctor("m1");
       expect(problems).toContain("m1 serves alone, so new writes may be on one disk");
-      expect(await operator.page("m1", "/health")).toMatch(/"health":"true","reason":"NO RESERVE: half/);
-      expect(await operator.page("m1", "/metrics")).toContain("\nquorate_witness_claimed 1\n");
+      expect(await operator.httpGet("m1", "/health")).toMatch(/"health":"true","reason":"NO RESERVE: half/);
+      expect(await operator.httpGet("m1", "/metrics")).toContain("\nquorate_witness_claimed 1\n");
       members.start("m2");
       await untilProtected(cluster);
 
-      await operator.lead("m1");
+      await operator.moveLeaderTo("m1");
       await cluster.kill("m1");
       await operator.write("m2");
       await members.wipe("m1");
@@ -52,10 +52,10 @@ describe("two members with a witness", () => {
       const flags = [`--witness=file://${store.path}`, "--election-timeout=2000"];
       await using cluster = await SecuredMembers.plan({ members: 2, flags });
       const { members, operator } = cluster;
-      await cluster.found();
+      await cluster.bootstrap();
       await untilProtected(cluster);
-      await operator.lead("m1");
-      for (const [restarted, other] of [BOTH, BOTH.toReversed()] as [string, string][]) {
+      await operator.moveLeaderTo("m1");
+      for (const [restarted, other] of [BOTH_MEMBERS, BOTH_MEMBERS.toReversed()] as [string, string][]) {
         let isOver = false;
         const load = async (): Promise<void> => {
           while (!isOver) await operator.client(other).put({ key: Buffer.from("k") });
@@ -80,7 +80,7 @@ describe("two members with a witness", () => {
       const [first, second] = ["first", "second"].map((name) => join(stores.path, name)) as [string, string];
       await using cluster = await SecuredMembers.plan({ members: 2, flags: ["--election-timeout=1000"] });
       const { members, operator } = cluster;
-      await cluster.found();
+      await cluster.bootstrap();
       expect(await succeed(operator, "m2", "witness")).toBe("The cluster has no witness.\n");
       const mistyped = await operator.quorate("m2", "witness", "set", `file://${first}`);
       expect(mistyped).toMatchObject({
@@ -99,7 +99,7 @@ describe("two members with a witness", () => {
       await untilProtected(cluster);
 
       await cluster.kill("m2");
-      operator.giveUp([await operator.write("m1")]);
+      operator.acceptLossOf([await operator.write("m1")]);
       await cluster.kill("m1");
       members.start("m2");
       await operator.untilDoctor("m2", "name the claim", ({ problems }) =>
@@ -113,7 +113,7 @@ describe("two members with a witness", () => {
       expect(readdirSync(second)).toEqual([]);
       await operator.write("m2");
       members.start("m1");
-      await operator.untilConverged(BOTH);
+      await operator.untilConverged(BOTH_MEMBERS);
       expect(await succeed(operator, "m2", "witness")).toBe("The cluster has no witness.\n");
     },
     TEST_MS,

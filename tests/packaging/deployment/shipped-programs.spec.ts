@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";
@@ -11,7 +11,7 @@ const timeoutMs = 60_000;
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), "utf8");
 const MODULE = pathToFileURL(join(repositoryRoot, "infra/release/shipped-programs.mjs")).href;
 
-function evaluate(code: string): Promise<Finished> {
+function evaluate(code: string): Promise<ProcessResult> {
   const program = `import { shippable, SHIPPED } from ${JSON.stringify(MODULE)}; ${code}`;
   return run(nodeExecutable, ["--input-type=module", "--eval", program], { timeoutMs });
 }
@@ -90,7 +90,7 @@ describe("what a release brings along", () => {
         if (path.includes("rocksdb")) throw new Error("libc.so.6: version GLIBC_2.34 not found");
         dlopen(module, path);
       };`;
-      const quorate = (...words: string[]): Promise<Finished> =>
+      const quorate = (...words: string[]): Promise<ProcessResult> =>
         run(
           nodeExecutable,
           ["--import", `data:text/javascript,${encodeURIComponent(old)}`, serviceMain("quorate"), ...words],

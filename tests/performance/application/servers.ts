@@ -6,7 +6,7 @@ import { clientPaths } from "../../harness/certificate-directory";
 import { succeed } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { JetStreamCluster } from "../../harness/jetstream-cluster";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { certificatesDirectory } from "../../harness/operator";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
@@ -30,7 +30,7 @@ export const SERVERS = {
 } satisfies Record<string, (cleanUp: AsyncDisposableStack) => Promise<Servers>>;
 
 function start(cleanUp: AsyncDisposableStack, logPath: string, ...command: string[]): number {
-  const started = cleanUp.adopt(new KeptProcess({ command, logPath }), (one) => one.kill());
+  const started = cleanUp.adopt(new ManagedProcess({ command, logPath }), (one) => one.kill());
   started.start();
   return started.pid!;
 }

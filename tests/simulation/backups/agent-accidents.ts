@@ -33,7 +33,7 @@ export function restartAgents(site: Site): void {
 function startLater(world: World<Site>, site: Site): void {
   world.time.setTimer(randomPick(world.prng, [1, 10, 100]) * SECOND, () => {
     if (!world.sites.has(site) || site.agents.size > 0) return;
-    world.disturb();
+    world.recordAccident();
     site.startAgent();
   });
 }
@@ -73,7 +73,7 @@ export function skipTime(world: World<Site>): void {
   for (const site of areDown ? world.sites : []) for (const agent of site.agents) agent.kill();
   for (let part = 0; part < 4; part += 1) {
     world.skippedMs += hours * 900 * SECOND;
-    for (const site of world.sites) if (areDown && site.writeChance > 0) world.write(site.life);
+    for (const site of world.sites) if (areDown && site.writeChance > 0) world.write(site.timeline);
   }
   for (const site of world.sites) if (site.agents.size === 0) site.startAgent();
 }

@@ -99,7 +99,7 @@ export class AgentProcess implements AgentView {
     this.world.trace(`${this.name} is killed`);
     this.site.network.crash(this.name);
     this.site.agents.delete(this);
-    this.world.disturb();
+    this.world.recordAccident();
   }
 
   /** Gives the agent a new key, as a change of its key file does. */

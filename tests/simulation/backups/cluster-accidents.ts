@@ -3,16 +3,16 @@ import { highestRevisionIn, originOf } from "@quorate/backup";
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { ANCESTORS_MAX, isSameCluster, type Lineage } from "@quorate/lineage";
 import { randomSettings, type Accident } from "./agent-accidents";
-import { jump } from "./jump-checks";
+import { checkedRevisionJump } from "./jump-checks";
 import { Operator } from "./operator";
 import { Site } from "./site";
-import { Life, type State } from "./truth";
+import { ClusterTimeline, type State } from "./truth";
 import { SECOND } from "./times";
 import type { World } from "./world";
 
 const SITES_MAX = 3;
 
-export function foundCluster(world: World<Site>, clusterId = reuseOrCreateClusterId(world, undefined)): void {
+export function bootstrapCluster(world: World<Site>, clusterId = reuseOrCreateClusterId(world, undefined)): void {
   const timeline = beginTimeline(world, "founded", { clusterId, mark: world.nextId(), ancestors: [] });
   writeBurst(world, timeline);
   addSite(world, timeline);
@@ -23,10 +23,10 @@ function reuseOrCreateClusterId(world: World<Site>, other: Lineage | undefined):
   return other?.mark === undefined ? BigInt(0xc00 + world.nextId()) : other.clusterId;
 }
 
-function beginTimeline(world: World<Site>, how: string, lineage: Lineage, source?: State): Life {
-  const timeline = new Life(`life${world.nextId()}`, lineage, source, () => world.date());
+function beginTimeline(world: World<Site>, how: string, lineage: Lineage, source?: State): ClusterTimeline {
+  const timeline = new ClusterTimeline(`life${world.nextId()}`, lineage, source, () => world.date());
   const from =
-    source && ` from ${source.life.name} at revision ${source.last.revision}, index ${source.index}`;
+    source && ` from ${source.timeline.name} at revision ${source.last.revision}, index ${source.index}`;
   world.trace(
     `${timeline.name} is ${how}${from ?? ""}: cluster ${lineage.clusterId.toString(16)}-${lineage.mark?.toString(16)}`,
   );
@@ -34,7 +34,7 @@ function beginTimeline(world: World<Site>, how: string, lineage: Lineage, source
   return timeline;
 }
 
-function addSite(world: World<Site>, timeline: Life): void {
+function addSite(world: World<Site>, timeline: ClusterTimeline): void {
   if (world.sites.size === SITES_MAX) retire(world, randomPick(world.prng, [...world.sites]));
   const site = new Site(world, timeline, randomSettings(world));
   world.trace(`${site.name} runs ${timeline.name}`, site.settings);
@@ -47,11 +47,11 @@ function retire(world: World<Site>, site: Site): void {
   world.sites.delete(site);
 }
 
-function writeBurst(world: World<Site>, timeline: Life, count = randomInteger(world.prng, 0, 30)): void {
+function writeBurst(world: World<Site>, timeline: ClusterTimeline, count = randomInteger(world.prng, 0, 30)): void {
   for (let done = 0; done < count; done += 1) world.write(timeline);
 }
 
-function compact(world: World<Site>, timeline: Life): void {
+function compact(world: World<Site>, timeline: ClusterTimeline): void {
   const { last, compactRevision } = timeline.state;
   const revision = last.revision - randomPick(world.prng, [0, 1, 5, 20]);
   if (revision > Math.max(1, compactRevision)) timeline.apply({ compactRevision: revision });
@@ -59,9 +59,9 @@ function compact(world: World<Site>, timeline: Life): void {
 }
 
 /** Restarts the members of a site with other data. The agents keep running, are killed and restarted with the members, or restart within their processes, as they do when they see another cluster. */
-function replaceData(world: World<Site>, site: Site, timeline: Life): void {
+function replaceData(world: World<Site>, site: Site, timeline: ClusterTimeline): void {
   const { prng } = world;
-  const { lineage } = site.life;
+  const { lineage } = site.timeline;
   const isUnrelated = !isSameCluster(lineage, timeline.lineage) && timeline.lineage.ancestors.length === 0;
   site.restartWith(timeline, randomInteger(prng, 2, 8) * SECOND);
   const how = randomPick(prng, ["run on", "are killed", "start again"]);
@@ -74,44 +74,44 @@ function replaceData(world: World<Site>, site: Site, timeline: Life): void {
 }
 
 function pickOldCopy(world: World<Site>, site: Site): State {
-  const copies = site.copies.filter(({ life: timeline }) => isSameCluster(timeline.lineage, site.life.lineage));
-  return randomPick(world.prng, [site.life.state, ...copies.slice(-12)]);
+  const copies = site.copies.filter(({ timeline }) => isSameCluster(timeline.lineage, site.timeline.lineage));
+  return randomPick(world.prng, [site.timeline.state, ...copies.slice(-12)]);
 }
 
 /** Requests a backup, and lets either less or more time pass than the agent waits for a member. */
 async function requestBackupAndWait(world: World<Site>, site: Site): Promise<void> {
   site.requestBackup(randomChance(world.prng, 0.5));
-  await world.pass(randomPick(world.prng, [5, 70]) * SECOND);
-  world.disturb();
+  await world.advance(randomPick(world.prng, [5, 70]) * SECOND);
+  world.recordAccident();
 }
 
 export const CLUSTER_ACCIDENTS = {
   "the load changes": (world, site) => {
     site.writeChance = randomPick(world.prng, [0, 0, 0.03, 0.1, 0.4]);
-    writeBurst(world, site.life);
+    writeBurst(world, site.timeline);
   },
-  "a leader is elected": (_, site) => site.life.apply(),
-  "the history is compacted": (world, { life: timeline }) => {
+  "a leader is elected": (_, site) => site.timeline.apply(),
+  "the history is compacted": (world, { timeline }) => {
     if (randomChance(world.prng, 0.5)) writeBurst(world, timeline);
     compact(world, timeline);
   },
-  "a member lags": (_, site) => void (site.lagging = site.life.state),
+  "a member lags": (_, site) => void (site.lagging = site.timeline.state),
   "users or quotas change": (world, site) => {
-    world.changeAccess(site.life);
-    if (randomChance(world.prng, 0.5)) writeBurst(world, site.life);
+    world.changeAccess(site.timeline);
+    if (randomChance(world.prng, 0.5)) writeBurst(world, site.timeline);
   },
   "only a member that lags is not busy": async (world, site) => {
-    site.lagging ??= site.life.state;
-    writeBurst(world, site.life);
+    site.lagging ??= site.timeline.state;
+    writeBurst(world, site.timeline);
     for (const member of site.members.slice(0, 2)) site.busy.add(member);
     await requestBackupAndWait(world, site);
     site.busy.clear();
   },
   "the members replay their logs": async (world, site) => {
     if (site.partition !== undefined) return;
-    const { state } = site.life;
+    const { state } = site.timeline;
     const from = world.time.now();
-    writeBurst(world, site.life);
+    writeBurst(world, site.timeline);
     site.replayFrom(state);
     await requestBackupAndWait(world, site);
     [site.replaying, site.lastPartition] = [undefined, { from, to: world.time.now() }];
@@ -119,26 +119,26 @@ export const CLUSTER_ACCIDENTS = {
   "the agents are cut off from the majority": (world, site) => {
     if (site.partition !== undefined) return;
     const at = world.time.now();
-    site.partition = { at, state: randomChance(world.prng, 0.7) ? site.life.state : undefined };
+    site.partition = { at, state: randomChance(world.prng, 0.7) ? site.timeline.state : undefined };
     site.writeChance ||= 0.1;
     const { partition } = site;
     world.time.setTimer(randomPick(world.prng, [5, 30, 150]) * SECOND, () => {
       if (site.partition !== partition) return;
       world.trace(`the partition of ${site.name} ends`);
-      world.disturb();
+      world.recordAccident();
       [site.partition, site.lastPartition] = [undefined, { from: at, to: world.time.now() }];
     });
   },
   "another cluster of the name begins": (world, site) =>
-    foundCluster(world, reuseOrCreateClusterId(world, randomPick(world.prng, [site.life.lineage, undefined]))),
+    bootstrapCluster(world, reuseOrCreateClusterId(world, randomPick(world.prng, [site.timeline.lineage, undefined]))),
   "a cluster is shut down": (world, site) => void (world.sites.size > 1 && retire(world, site)),
   "the disk is emptied": (world, site) => {
-    const clusterId = reuseOrCreateClusterId(world, site.life.lineage);
+    const clusterId = reuseOrCreateClusterId(world, site.timeline.lineage);
     replaceData(world, site, beginTimeline(world, "founded", { clusterId, mark: world.nextId(), ancestors: [] }));
   },
   "the data are rolled back": (world, site) => {
-    const lost = site.life.state.last.revision;
-    const timeline = beginTimeline(world, "rolled back", site.life.lineage, pickOldCopy(world, site));
+    const lost = site.timeline.state.last.revision;
+    const timeline = beginTimeline(world, "rolled back", site.timeline.lineage, pickOldCopy(world, site));
     if (randomChance(world.prng, 0.5)) {
       // The rolled-back cluster passes the revision of its backups before an agent notices the rollback.
       writeBurst(world, timeline, Math.max(0, lost - timeline.state.last.revision) + randomInteger(world.prng, 0, 5));
@@ -149,13 +149,13 @@ export const CLUSTER_ACCIDENTS = {
   "the cluster is recovered": async (world, site) => {
     const { prng } = world;
     const source = randomPick(prng, [
-      site.life.state,
-      site.copies.findLast(({ life: timeline }) => timeline === site.life) ?? site.life.state,
+      site.timeline.state,
+      site.copies.findLast(({ timeline }) => timeline === site.timeline) ?? site.timeline.state,
     ]);
-    const { clusterId, mark, ancestors } = site.life.lineage;
+    const { clusterId, mark, ancestors } = site.timeline.lineage;
     const fork = { term: 1, index: source.index, revision: source.last.revision };
     const { manifests } = await new Operator(world).repository.list();
-    const nextRevision = jump(world, site, source, highestRevisionIn(manifests));
+    const nextRevision = checkedRevisionJump(world, site, source, highestRevisionIn(manifests));
     const replaced = { clusterId, mark, fork, replacedAt: site.date(), nextRevision };
     const lineage = {
       clusterId: reuseOrCreateClusterId(world, undefined),
@@ -172,7 +172,7 @@ export const CLUSTER_ACCIDENTS = {
     const operator = new Operator(world);
     const contents = await operator.repository.list();
     if (contents.histories.length === 0) return;
-    const { id: history, made } = randomPick(prng, contents.histories);
+    const { id: history, ownBackups: made } = randomPick(prng, contents.histories);
     const { revision } = randomPick(prng, made);
     const target = randomPick(prng, [
       "newest",
@@ -183,14 +183,14 @@ export const CLUSTER_ACCIDENTS = {
     if (restored instanceof Error) return;
     const { plan, last, access } = restored;
     const { state } = ledger.backups.get(plan.point.chain.at(-1)!.id)!;
-    const clusterId = reuseOrCreateClusterId(world, randomPick(prng, [state.life.lineage, undefined]));
+    const clusterId = reuseOrCreateClusterId(world, randomPick(prng, [state.timeline.lineage, undefined]));
     const hasJumped = randomChance(prng, 0.7); // otherwise with --keep-revisions
     const origin = { ...originOf(plan), ...(hasJumped && { hasJumped }) };
     const compactRevision = Math.min(state.compactRevision, last.revision);
-    const source = { life: state.life, last, access, index: plan.point.index, compactRevision };
+    const source = { timeline: state.timeline, last, access, index: plan.point.index, compactRevision };
     const timeline = beginTimeline(world, "restored", { clusterId, mark: world.nextId(), ancestors: [], origin }, source);
     if (hasJumped)
-      world.write(timeline, jump(world, site, source, highestRevisionIn(contents.manifests)) - last.revision);
+      world.write(timeline, checkedRevisionJump(world, site, source, highestRevisionIn(contents.manifests)) - last.revision);
     if (randomChance(prng, 0.5)) addSite(world, timeline);
     else replaceData(world, site, timeline);
   },

@@ -3,11 +3,11 @@
  *
  * The only exceptions are cases that the product can't know about. Each has a comment.
  */
-import type { ListedTarget, RestoreWish } from "@quorate/backup";
+import type { ListedTarget, RestoreRequest } from "@quorate/backup";
 import type { TrueBackup } from "./ledger";
 import { describe, type Operator, type Restored } from "./operator";
 import { SECOND } from "./times";
-import { isSameData, type Life } from "./truth";
+import { isSameData, type ClusterTimeline } from "./truth";
 import { Violation } from "./violation";
 import type { World } from "./world";
 
@@ -24,7 +24,7 @@ const PRECISION_MS = 2 * SECOND;
  */
 export async function checkExact(
   operator: Operator,
-  request: RestoreWish,
+  request: RestoreRequest,
   restored: Restored,
   command = "a restore",
 ): Promise<void> {
@@ -35,7 +35,7 @@ export async function checkExact(
 
 async function findMismatch(
   operator: Operator,
-  { target, history }: RestoreWish,
+  { target, history }: RestoreRequest,
   restored: Restored,
 ): Promise<string | undefined> {
   const { backups } = operator.world.ledger;
@@ -46,17 +46,17 @@ async function findMismatch(
   }
   const { histories } = await operator.repository.list();
   const head = history === undefined ? histories.at(-1)! : histories.find(({ id }) => id === history)!;
-  const historyBackups = head.made.map(({ id }) => backups.get(id)!);
+  const historyBackups = head.ownBackups.map(({ id }) => backups.get(id)!);
   if (target === "newest") return await findEvidenceOfLaterState(operator, restored, historyBackups.at(-1)!, history !== undefined);
-  const timelines = [...new Set([...backups.values()].flatMap(({ state }) => state.life.ancestry))];
-  const { life: timeline } = historyBackups.at(-1)!.state;
+  const timelines = [...new Set([...backups.values()].flatMap(({ state }) => state.timeline.ancestry))];
+  const { timeline } = historyBackups.at(-1)!.state;
   if ("time" in target) {
     const rival =
       history === undefined && timeline.has(restored.last) ? findConcurrentCluster(operator.world, timeline, histories) : undefined;
     if (rival !== undefined) return `${rival.name} ran at the same time`;
     // A time before the first backup of a history may mean the history that it replaced. If no history was chosen, any that ran at that time is right.
     const isOwn = historyBackups.some(
-      ({ state, manifest }) => state.life === timeline && manifest.createdAt <= target.time,
+      ({ state, manifest }) => state.timeline === timeline && manifest.createdAt <= target.time,
     );
     if (isOwn && !timeline.has(restored.last)) return "the state is of another history";
     // Only the cluster's own clock is known, so that is the one which counts.
@@ -73,7 +73,7 @@ async function findMismatch(
     target.revision <= historyBackups.at(-1)!.state.last.revision &&
     timeline.writeAt(target.revision).revision === target.revision;
   if (isOwn && !timeline.has(restored.last)) return "the revision is of another history";
-  const hadRestoredState = (candidate: Life): boolean => candidate.log.some(({ state }) => isSameData(state, restored));
+  const hadRestoredState = (candidate: ClusterTimeline): boolean => candidate.log.some(({ state }) => isSameData(state, restored));
   return timelines.some(hadRestoredState) ? undefined : "the users are not those of the revision";
 }
 
@@ -89,7 +89,7 @@ async function findEvidenceOfLaterState(
   isChosen: boolean,
 ): Promise<string | undefined> {
   const { world, means, repository } = operator;
-  const { life: timeline } = own.state;
+  const { timeline } = own.state;
   if (!timeline.has(restored.last)) return "the state is of another history";
   const { manifests, problems, unfinished } = await repository.list();
   const find = (ids: readonly (string | undefined)[]): TrueBackup[] =>
@@ -102,7 +102,7 @@ async function findEvidenceOfLaterState(
   const isMissed = ({ state }: TrueBackup): boolean =>
     state.index > restored.plan.point.index && !isSameData(state, restored);
   const isOwn = ({ state, rollbacks }: TrueBackup): boolean =>
-    state.life === timeline && rollbacks === own.rollbacks;
+    state.timeline === timeline && rollbacks === own.rollbacks;
   // Only the id of such a backup is left. If the clock was set back, the time in the id hides that the backup is later, and its revision may belong to another history.
   const isRecognizablyLater = ({ manifest }: TrueBackup): boolean =>
     manifest.createdAt >= restored.plan.point.createdAt ||
@@ -111,37 +111,37 @@ async function findEvidenceOfLaterState(
   if (later !== undefined) return `the target shows the later backup ${later.id}`;
   // A member remembers only the revision of a backup.
   const reported = find([means.status?.last?.id, means.site?.reportedBackup]).find(({ state }) =>
-    state.life === timeline
+    state.timeline === timeline
       ? state.last.revision > restored.last.revision
-      : !isChosen && isSuccessor(state.life, timeline) && !timeline.has(state.last),
+      : !isChosen && isSuccessor(state.timeline, timeline) && !timeline.has(state.last),
   );
   if (reported !== undefined) return `an agent has told of the later backup ${reported.id}`;
   if (isChosen) return undefined;
   const other = readable.find(
-    ({ state }) => !state.life.isRelatedTo(timeline) || (isSuccessor(state.life, timeline) && !timeline.has(state.last)),
+    ({ state }) => !state.timeline.isRelatedTo(timeline) || (isSuccessor(state.timeline, timeline) && !timeline.has(state.last)),
   );
-  return other && `nobody has chosen between ${timeline.name} and ${other.state.life.name}`;
+  return other && `nobody has chosen between ${timeline.name} and ${other.state.timeline.name}`;
 }
 
 /** Returns an unrelated cluster that still runs, and has made backups at the same time as `timeline`. */
 function findConcurrentCluster(
   { ledger, sites }: World,
-  timeline: Life,
+  timeline: ClusterTimeline,
   histories: ListedTarget["histories"],
-): Life | undefined {
-  const listed = histories.flatMap(({ made }) => made).map(({ id }) => ledger.backups.get(id)!);
-  const backupDates = (candidate: Life): number[] =>
-    listed.filter(({ state }) => state.life === candidate).map(({ manifest }) => manifest.createdAt);
+): ClusterTimeline | undefined {
+  const listed = histories.flatMap(({ ownBackups: made }) => made).map(({ id }) => ledger.backups.get(id)!);
+  const backupDates = (candidate: ClusterTimeline): number[] =>
+    listed.filter(({ state }) => state.timeline === candidate).map(({ manifest }) => manifest.createdAt);
   const own = backupDates(timeline);
   return [...sites]
-    .map((site) => site.life)
+    .map((site) => site.timeline)
     .find((other) => {
       // The operator may have given it up by a recovery.
-      if (other.isRelatedTo(timeline) || listed.some(({ state }) => isSuccessor(state.life, other))) return false;
+      if (other.isRelatedTo(timeline) || listed.some(({ state }) => isSuccessor(state.timeline, other))) return false;
       return Math.min(...own) < Math.max(...backupDates(other)) && Math.min(...backupDates(other)) < Math.max(...own);
     });
 }
 
-function isSuccessor(candidate: Life, other: Life): boolean {
+function isSuccessor(candidate: ClusterTimeline, other: ClusterTimeline): boolean {
   return candidate !== other && candidate.ancestry.includes(other);
 }

@@ -2,34 +2,34 @@
 import { isSameCluster } from "@quorate/lineage";
 import type { AgentView } from "./participants";
 import type { TrueBackup } from "./ledger";
-import { CALM_MS, SECOND } from "./times";
+import { SETTLE_MS, SECOND } from "./times";
 import type { World } from "./world";
 
 /** A new backup never shares its branch with abandoned ones. */
 export function checkBranch(world: World, backup: TrueBackup): void {
-  const { life: timeline } = backup.state;
+  const { timeline } = backup.state;
   if ((backup.manifest.stream?.pieces ?? 1) > 1) return;
   const abandoned = world.ledger.stored.find(
     (other) =>
       other.rollbacks === backup.rollbacks &&
-      isSameCluster(other.state.life.lineage, timeline.lineage) &&
+      isSameCluster(other.state.timeline.lineage, timeline.lineage) &&
       !timeline.inherits(other.state) &&
       // An agent may finish a backup of the data from before a rollback.
-      !other.state.life.inherits(backup.state) &&
+      !other.state.timeline.inherits(backup.state) &&
       world.ledger.isIntact(other, "manifest"),
   );
   if (abandoned !== undefined)
     world.report(`${backup.id} is in one history with ${abandoned.id}, which a rollback has abandoned`);
 }
 
-export function checkRollbackWarning(world: World, { name, site: { lives: timelines } }: AgentView): void {
+export function checkRollbackWarning(world: World, { name, site: { timelines } }: AgentView): void {
   world.count("a rollback is found");
   // The data may have been replaced again while the agent compared them.
   const isTrue = timelines
     .slice(-2)
-    .some(({ life: timeline }) =>
+    .some(({ timeline }) =>
       [...world.ledger.backups.values()].some(
-        ({ state }) => isSameCluster(state.life.lineage, timeline.lineage) && !timeline.continues(state),
+        ({ state }) => isSameCluster(state.timeline.lineage, timeline.lineage) && !timeline.continues(state),
       ),
     );
   if (!isTrue) world.report(`${name} reports a rollback that has not happened`);
@@ -39,10 +39,10 @@ export function checkRollbackWarning(world: World, { name, site: { lives: timeli
 export function checkFullBackup(world: World, { settings }: AgentView, backup: TrueBackup): void {
   const periodOf = ({ manifest }: TrueBackup): number =>
     Math.floor(manifest.createdAt / (settings.fullSeconds * SECOND));
-  if (backup.manifest.kind !== "full" || world.calmMs < CALM_MS) return;
+  if (backup.manifest.kind !== "full" || world.msSinceAccident < SETTLE_MS) return;
   const previous = [...world.ledger.backups.values()].findLast(
-    (other) => other !== backup && other.manifest.kind === "full" && other.state.life === backup.state.life,
+    (other) => other !== backup && other.manifest.kind === "full" && other.state.timeline === backup.state.timeline,
   );
-  if (previous && previous.completedAt > world.lastAccidentAt + CALM_MS / 2 && periodOf(previous) === periodOf(backup))
+  if (previous && previous.completedAt > world.lastAccidentAt + SETTLE_MS / 2 && periodOf(previous) === periodOf(backup))
     world.report(`the full backup ${backup.id} follows ${previous.id} without a reason`);
 }

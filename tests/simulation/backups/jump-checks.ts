@@ -16,7 +16,7 @@ const WRITES_MAX = 10_000;
  * @param highest The highest revision that the command has found in the target.
  * @throws {Violation}
  */
-export function jump(world: World, site: SiteView, source: State, highest: number): number {
+export function checkedRevisionJump(world: World, site: SiteView, source: State, highest: number): number {
   const next = revisionAfterFailover(Math.max(source.last.revision, highest), site.date());
   world.count("the revision jumps");
   const used = world.writes.map(({ revision }) => revision);

@@ -16,7 +16,7 @@ export interface TrueBackup {
   /** The simulated time at which the backup was complete, without skipped time. */
   readonly completedAt: number;
   /** The id of the agent that made the backup. */
-  readonly maker: string;
+  readonly agentId: string;
   /** How far its agent's clock was ahead, in milliseconds. */
   readonly clockErrorMs: number;
   /** True if retention removed the backup while it was intact. */
@@ -69,7 +69,7 @@ export class Ledger {
       state,
       rollbacks,
       completedAt: at,
-      maker: agentId,
+      agentId,
       sizes,
       clockErrorMs: site.clockErrorMs,
       isExpired: false,
@@ -89,7 +89,7 @@ export class Ledger {
   }
 
   /** True if all blobs of all stored backups can be read. */
-  get isSound(): boolean {
+  get isAllIntact(): boolean {
     if ([...this.target.blobs.keys()].some((name) => this.target.isRefused(name))) return false;
     return this.stored.every((backup) => ["manifest", "data"].every((part) => this.isIntact(backup, part)));
   }
@@ -100,7 +100,7 @@ export class Ledger {
     const keyId = backup.manifest.encryption?.keyId;
     const blob = this.target.blobs.get(name);
     const hasKey =
-      this.world.key?.withId(keyId ?? "") !== undefined || (keyId ?? this.world.key) === undefined;
+      this.world.key?.findById(keyId ?? "") !== undefined || (keyId ?? this.world.key) === undefined;
     return (
       hasKey &&
       blob?.bytes.length === backup.sizes.get(name) &&
@@ -109,7 +109,7 @@ export class Ledger {
     );
   }
 
-  hasRot({ blobs }: Target): boolean {
+  hasBitRot({ blobs }: Target): boolean {
     return blobs.values().some(({ rottedAt }) => rottedAt !== undefined);
   }
 }

@@ -6,7 +6,7 @@ import {
   chainChunk,
   decodeBackupRequest,
   decodeMaintenanceRequest,
-  decodeNodeQuestion,
+  decodeNodeQuery,
   encodeLeaderNotice,
   encodeNodeResponse,
   encodeSnapshotChunk,
@@ -43,7 +43,7 @@ export interface MemberViews {
   /** `undefined`: the member doesn't answer. */
   stateOf(member: MemberId): State | undefined;
   /** Is called with each state that a member sends to an agent. */
-  sent(state: State): void;
+  onStateSent(state: State): void;
 }
 
 /** Answers the requests of agents to one member, in the real wire format. */
@@ -59,17 +59,17 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
     });
   };
   transport.subscribe(SUBJECTS.leader, ({ payload }) => {
-    const lineage = payload.length === 0 ? views.stateOf(member)?.life.lineage : undefined;
+    const lineage = payload.length === 0 ? views.stateOf(member)?.timeline.lineage : undefined;
     const notice = { sender: member, term: 1, leader: views.leader, member: undefined, lineage };
     if (lineage !== undefined) transport.publish(SUBJECTS.leader, encodeLeaderNotice(notice as LeaderNotice));
   });
   serve(SUBJECTS.node(member, "status"), (state, payload) => {
-    const question = decodeNodeQuestion(Uint8Array.from(payload));
+    const question = decodeNodeQuery(Uint8Array.from(payload));
     if (question.kind !== "leave-note") return views.memory.respond(payload, statusOf(member, state, views));
     if (member === views.members[0]) views.onStatusReport(question.note.json);
     return undefined;
   });
-  serve(SUBJECTS.node(member, "maintenance"), ({ life: timeline, last, compactRevision }, payload) => {
+  serve(SUBJECTS.node(member, "maintenance"), ({ timeline, last, compactRevision }, payload) => {
     const { query: request } = decodeMaintenanceRequest(Uint8Array.from(payload));
     const requestedRevision = request.kind === "hash-kv" ? request.revision : 0;
     const { revision, id } = timeline.writeAt(Math.min(requestedRevision || Infinity, last.revision));
@@ -83,7 +83,7 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
     if (request.kind === "close") return undefined;
     const { transfer, sequence, since } = request;
     if (sequence > 0 || views.busy.has(member)) return encodeSnapshotGone(transfer, sequence);
-    views.sent(state);
+    views.onStateSent(state);
     const columns = toSnapshotRows(state, since);
     const rows = encodeSnapshotRows(columns);
     const summary = {
@@ -95,7 +95,7 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
 }
 
 function statusOf(memberId: MemberId, state: State, views: MemberViews): NodeStatus {
-  const { life: timeline, last, index, compactRevision } = state;
+  const { timeline, last, index, compactRevision } = state;
   const { voters, leader, incarnation, isReplaying } = views;
   const lastIndex = isReplaying ? timeline.state.index : index;
   return {

@@ -30,7 +30,7 @@ export class Observer implements AgentObserver {
     } = backup;
     const streamPosition = stream ? `, stream ${stream.id.slice(-4)} after ${stream.sinceIndex}` : "";
     world.trace(
-      `  ${agent.name} stores ${id} of ${state.life.name}, branch ${rollbacks}, index ${state.index}${streamPosition}`,
+      `  ${agent.name} stores ${id} of ${state.timeline.name}, branch ${rollbacks}, index ${state.index}${streamPosition}`,
     );
     checkBranch(world, backup);
     checkFullBackup(world, agent, backup);
@@ -67,8 +67,8 @@ export class Observer implements AgentObserver {
     const { world } = this;
     const count = (this.#extraFullBackupCounts.get(agent) ?? 0) + 1;
     this.#extraFullBackupCounts.set(agent, count);
-    if (count < new Set([...world.ledger.backups.values()].map(({ state }) => state.life)).size)
-      world.disturb();
+    if (count < new Set([...world.ledger.backups.values()].map(({ state }) => state.timeline)).size)
+      world.recordAccident();
   }
 
   #ownersOf(name: string): Set<AgentView> {

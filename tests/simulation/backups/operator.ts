@@ -2,20 +2,20 @@
 import {
   BackupRepository,
   isExpectedBackupError,
-  judgeTarget,
+  planFromTarget,
   readChain,
-  readJudged,
+  readWithFallback,
   rememberedBackupsAt,
   type BackupKey,
   type ListedTarget,
   type RememberedBackup,
   type RestorePlan,
-  type RestoreWish,
+  type RestoreRequest,
 } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import type { Clock } from "@quorate/base";
 import { AccessChoiceError, chooseAccess, type AccessSide } from "@quorate/restore";
-import { judgeInitialPlan } from "../../../services/raft-node/src/startup/restore/later-backups";
+import { checkInitialPlan } from "../../../services/raft-node/src/startup/restore/later-backups";
 import { CLUSTER } from "./members";
 import type { SiteView } from "./participants";
 import { replay, toTrueAccess } from "./rows";
@@ -90,7 +90,7 @@ export class Operator {
   }
 
   /** `quorate restore`. */
-  restore(wish: RestoreWish, usersFrom?: AccessSide): Promise<Outcome> {
+  restore(wish: RestoreRequest, usersFrom?: AccessSide): Promise<Outcome> {
     return this.#run(wish, usersFrom).catch((error: unknown) => {
       if (isExpectedBackupError(error) || error instanceof AccessChoiceError) return error;
       throw error;
@@ -101,11 +101,11 @@ export class Operator {
   async startWith(backup: string): Promise<Outcome> {
     const outcome = await this.restore({ target: { backup } });
     if (outcome instanceof Error) return outcome;
-    const verdict = await judgeInitialPlan(outcome.plan, this.repository, undefined, NO_WAIT);
+    const verdict = await checkInitialPlan(outcome.plan, this.repository, undefined, NO_WAIT);
     return verdict === "allowed" ? outcome : new Error("the member refuses to start");
   }
 
-  async #run(wish: RestoreWish, usersFrom: AccessSide | undefined): Promise<Restored> {
+  async #run(wish: RestoreRequest, usersFrom: AccessSide | undefined): Promise<Restored> {
     const { repository, world } = this;
     const work = async (plan: RestorePlan): Promise<Restored> => {
       const { point } = plan;
@@ -114,8 +114,8 @@ export class Operator {
       const { last, access } = await replay(state, world.writes);
       return { plan, last, access: chosen === undefined ? access : toTrueAccess(chosen) };
     };
-    const judged = await judgeTarget(repository, wish, this.#remembered, NO_WAIT);
-    return await readJudged(judged, this.#remembered, work, () =>
+    const judged = await planFromTarget(repository, wish, this.#remembered, NO_WAIT);
+    return await readWithFallback(judged, this.#remembered, work, () =>
       world.count("a restore reads a rotten backup"),
     );
   }

@@ -1,7 +1,7 @@
 /** What the checks know of sites and agents. */
 import type { RetentionPolicy } from "@quorate/backup";
 import type { KnownBackups } from "@quorate/raft-node";
-import type { Life, State } from "./truth";
+import type { ClusterTimeline, State } from "./truth";
 
 export interface AgentSettings {
   readonly isContinuous: boolean;
@@ -15,8 +15,8 @@ export interface AgentSettings {
 /** The read-only view of a `Site` that the checks use. */
 export interface SiteView {
   readonly name: string;
-  readonly life: Life;
-  readonly lives: readonly { readonly life: Life; readonly at: number }[];
+  readonly timeline: ClusterTimeline;
+  readonly timelines: readonly { readonly timeline: ClusterTimeline; readonly at: number }[];
   readonly sentStates: ReadonlyMap<string, State>;
   readonly writeChance: number;
   readonly accessChance: number;

@@ -4,8 +4,8 @@ import { supersedes } from "@quorate/lineage";
 import type { AgentView } from "./participants";
 import { blobName, isMerged, newestRevisionOf, findRestorable, type TrueBackup } from "./ledger";
 import { directoryOf } from "./target";
-import type { Life } from "./truth";
-import { DAY, NOTICE_MS, SECOND } from "./times";
+import type { ClusterTimeline } from "./truth";
+import { DAY, DETECTION_MS, SECOND } from "./times";
 import type { World } from "./world";
 
 const NEXT_REMOVAL_MS = 10 * SECOND;
@@ -24,7 +24,7 @@ export function checkDeletion(world: World, agent: AgentView, name: string, isOw
   if (isOwner) return;
   // Two agents of a cluster may remove one backup at the same time.
   const backup = ledger.backups.get(id);
-  if (backup !== undefined && agent.site.life.inherits(backup.state)) return;
+  if (backup !== undefined && agent.site.timeline.inherits(backup.state)) return;
   world.count("unfinished data are swept");
   if (world.date() - target.blobs.get(name)!.modifiedAt < DAY)
     world.report(`${agent.name} deletes ${name}, which another agent may still be writing`);
@@ -48,19 +48,19 @@ function checkRemoval(world: World, agent: AgentView, backup: TrueBackup): void 
   const isLeftOver = (other: TrueBackup): boolean =>
     isMerged(other, [...usable, ...expired]) || expired.some((segment) => endsWithSegment(other, segment));
   // The agent may not have noticed yet that its cluster has other data.
-  const timelines = site.lives
-    .filter((_, index) => now - (site.lives[index + 1]?.at ?? now) <= NOTICE_MS)
-    .map(({ life: timeline }) => timeline);
+  const timelines = site.timelines
+    .filter((_, index) => now - (site.timelines[index + 1]?.at ?? now) <= DETECTION_MS)
+    .map(({ timeline }) => timeline);
   if (!isMerged(backup, stored) && !timelines.some((timeline) => timeline.inherits(backup.state)))
     return world.report(`${name} deletes ${backup.id}, which is of another history`);
   // No agent can know of corruption that has come after its last listing.
-  if (world.corruptAt >= access.listedAt && now - world.corruptAt <= NOTICE_MS) return;
+  if (world.corruptAt >= access.listedAt && now - world.corruptAt <= DETECTION_MS) return;
   const before = findRestorable(usable);
   const after = findRestorable(usable.filter((other) => other !== backup));
   for (const other of before) {
     if (other === backup || after.has(other) || isLeftOver(other)) continue;
     // The target has no locks. If this breaks a backup that another agent has just added, that agent must handle it like any other loss.
-    if (other.maker !== agent.id && other.completedAt >= access.listedAt) {
+    if (other.agentId !== agent.id && other.completedAt >= access.listedAt) {
       world.corruptAt = world.lastAccidentAt = now;
       continue;
     }
@@ -75,10 +75,10 @@ function checkRemoval(world: World, agent: AgentView, backup: TrueBackup): void 
     newestRevisionOf([...after].filter(isRelevant)) < newestRevisionOf([...before].filter(isRelevant));
   if (timelines.every((timeline) => losesNewest((other) => timeline.inherits(other.state))))
     return world.report(`${name} deletes ${backup.id}, the newest restorable backup of its cluster`);
-  for (const { life: timeline } of world.sites) {
-    if (timeline === site.life || !losesNewest(({ state }) => state.life === timeline)) continue;
+  for (const { timeline } of world.sites) {
+    if (timeline === site.timeline || !losesNewest(({ state }) => state.timeline === timeline)) continue;
     // To the agent of an abandoned site, this is a loss like any other.
-    if (isReplacedByRecovery(timeline, site.life)) world.corruptAt = world.lastAccidentAt = now;
+    if (isReplacedByRecovery(timeline, site.timeline)) world.corruptAt = world.lastAccidentAt = now;
     else
       world.report(`${name} deletes ${backup.id}, the newest restorable backup of a cluster that still runs`);
   }
@@ -90,9 +90,9 @@ function endsWithSegment({ manifest: merged }: TrueBackup, { manifest: segment }
 }
 
 /** Whether a recovery has replaced `timeline` on the way to `successor`. */
-function isReplacedByRecovery(timeline: Life, successor: Life | undefined): boolean {
+function isReplacedByRecovery(timeline: ClusterTimeline, successor: ClusterTimeline | undefined): boolean {
   return (
     successor !== undefined &&
-    (supersedes(successor.lineage, timeline.lineage) || isReplacedByRecovery(timeline, successor.source?.life))
+    (supersedes(successor.lineage, timeline.lineage) || isReplacedByRecovery(timeline, successor.source?.timeline))
   );
 }

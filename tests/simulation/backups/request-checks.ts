@@ -9,11 +9,11 @@ export function checkRequested(world: World, site: SiteView, stateAtStart: State
   if (notice.kind === "progress") return;
   if (notice.kind === "failed" || notice.hasLeader === false) return world.count("backup now fails");
   // The data were replaced meanwhile, and the writes with them.
-  if (site.life !== stateAtStart.life) return;
+  if (site.timeline !== stateAtStart.timeline) return;
   world.count("backup now succeeds");
   const { id } = notice.kind === "made" ? notice.backup : notice.since;
   const state = world.ledger.backups.get(id)?.state;
   if (state === undefined) return world.report(`backup now names ${id}, which is not in the target`);
-  if (!isSameData(state, stateAtStart) && (state.life !== stateAtStart.life || state.index < stateAtStart.index))
-    world.report(`backup now names ${id}, which lacks log entry ${stateAtStart.index} of ${stateAtStart.life.name}`);
+  if (!isSameData(state, stateAtStart) && (state.timeline !== stateAtStart.timeline || state.index < stateAtStart.index))
+    world.report(`backup now names ${id}, which lacks log entry ${stateAtStart.index} of ${stateAtStart.timeline.name}`);
 }

@@ -1,5 +1,5 @@
 /** Runs the operator's commands. Each must restore the right data, each refusal needs a reason, and each alternative that a refusal prints must work. */
-import { requestForPlan,  HistoryChoiceError, PointUnavailableError, type RestoreWish  } from "@quorate/backup";
+import { requestForPlan,  HistoryChoiceError, PointUnavailableError, type RestoreRequest  } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { checkExact } from "./exactness-checks";
@@ -13,7 +13,7 @@ import { Violation } from "./violation";
 interface HistoryUnderTest {
   readonly operator: Operator;
   readonly history: string;
-  readonly made: readonly TrueBackup[];
+  readonly backups: readonly TrueBackup[];
   readonly restorable: readonly TrueBackup[];
 }
 
@@ -33,8 +33,8 @@ export async function checkRestores(
   if (ledger.backups.size === 0) return;
   const [site, status] = randomPick(prng, [...statuses]);
   await checkAvailable(defaultOperator);
-  const isOutdated = world.formerMeans.length > 0 && randomChance(prng, 0.6);
-  const operator = isOutdated ? new Operator(world, randomPick(prng, world.formerMeans)) : defaultOperator;
+  const isOutdated = world.formerSetups.length > 0 && randomChance(prng, 0.6);
+  const operator = isOutdated ? new Operator(world, randomPick(prng, world.formerSetups)) : defaultOperator;
   if (isOutdated) world.count("a command has an old key or directory");
   await runRestore(randomChance(prng, 0.7) ? operator.at(site) : operator, { target: "newest" });
   // `quorate backup verify` reads the newest state of the history that the agent names.
@@ -62,7 +62,7 @@ export async function checkRestores(
  *
  * @throws {Violation}
  */
-async function runRestore(operator: Operator, request: RestoreWish, isSuggested = false): Promise<CommandResult> {
+async function runRestore(operator: Operator, request: RestoreRequest, isSuggested = false): Promise<CommandResult> {
   const { world, means } = operator;
   const outcome = await operator.restore(request);
   if (!(outcome instanceof Error)) {
@@ -78,7 +78,7 @@ async function runRestore(operator: Operator, request: RestoreWish, isSuggested 
     return { outcome, states: [] };
   }
   // Only reading shows that a backup has bit rot, or that it needs a key if none is given.
-  const mayFail = world.ledger.hasRot(means.target) || means.key?.id !== world.key?.id;
+  const mayFail = world.ledger.hasBitRot(means.target) || means.key?.id !== world.key?.id;
   const states: Restored[] = [];
   for (const side of sidesIn(outcome)) {
     world.count("a restore asks for the users");
@@ -87,7 +87,7 @@ async function runRestore(operator: Operator, request: RestoreWish, isSuggested 
     else if (!mayFail)
       throw new Violation(`the choice of the ${side} users for ${JSON.stringify(request)} ${describe(chosen)}`);
   }
-  for (const offer of outcome instanceof PointUnavailableError && !isSuggested ? outcome.offers : []) {
+  for (const offer of outcome instanceof PointUnavailableError && !isSuggested ? outcome.alternatives : []) {
     world.count("an earlier state is offered");
     const chosen = await runRestore(operator, requestForPlan(offer), true);
     const [state] = chosen.states;
@@ -107,7 +107,7 @@ function timeNear({ world }: Operator): number {
   const near = randomPick(prng, [
     manifest.createdAt,
     manifest.createdAt,
-    randomPick(prng, state.life.log).date,
+    randomPick(prng, state.timeline.log).date,
     world.date(),
   ]);
   return near + randomInteger(prng, -60, 60) * randomPick(prng, [SECOND / 10, SECOND]);
@@ -119,31 +119,31 @@ async function checkAvailable(operator: Operator): Promise<void> {
   const { histories } = await operator.repository.list();
   if (histories.length === 0) return;
   const history = randomPick(prng, histories);
-  const all = history.made.map(({ id }) => ledger.backups.get(id)!);
-  const backups = all.filter(({ state }) => state.life === all.at(-1)!.state.life);
+  const all = history.ownBackups.map(({ id }) => ledger.backups.get(id)!);
+  const backups = all.filter(({ state }) => state.timeline === all.at(-1)!.state.timeline);
   const allRestorable = findRestorable(ledger.usable);
-  const subject = { operator, history: history.id, made: backups, restorable: backups.filter((backup) => allRestorable.has(backup)) };
+  const subject = { operator, history: history.id, backups, restorable: backups.filter((backup) => allRestorable.has(backup)) };
   await checkNewest(subject);
   await randomPick(prng, [checkNamed, checkRevision])(subject);
   await checkTime(subject);
 }
 
-function violation(request: RestoreWish, { outcome }: CommandResult, reason: string): Violation {
+function violation(request: RestoreRequest, { outcome }: CommandResult, reason: string): Violation {
   return new Violation(`${reason}: a restore of ${JSON.stringify(request)} ${describe(outcome)}`);
 }
 
-async function checkNewest({ operator, history, made: backups, restorable }: HistoryUnderTest): Promise<void> {
+async function checkNewest({ operator, history, backups, restorable }: HistoryUnderTest): Promise<void> {
   const { ledger, target } = operator.world;
   const request = { target: "newest", history } as const;
   const result = await runRestore(operator, request);
   if (restorable.length === 0) return;
   const { unfinished, emptyDirectories = [] } = await operator.repository.list();
-  const isTargetClean = ledger.isSound && unfinished.length + emptyDirectories.length === 0;
+  const isTargetClean = ledger.isAllIntact && unfinished.length + emptyDirectories.length === 0;
   if (result.outcome instanceof Error && isTargetClean && restorable.includes(backups.at(-1)!))
     throw violation(request, result, "a sound backup is refused");
   const last = result.states.at(-1)?.last;
-  if (last === undefined && ledger.hasRot(target)) return;
-  if (last === undefined || !backups[0]!.state.life.has(last) || last.revision < newestRevisionOf(restorable))
+  if (last === undefined && ledger.hasBitRot(target)) return;
+  if (last === undefined || !backups[0]!.state.timeline.has(last) || last.revision < newestRevisionOf(restorable))
     throw violation(request, result, "the newest restorable state is not given or offered");
 }
 
@@ -157,9 +157,9 @@ async function checkNamed({ operator, restorable }: HistoryUnderTest): Promise<v
     throw violation(request, result, "a sound backup is refused");
 }
 
-async function checkRevision({ operator, history, made: backups, restorable }: HistoryUnderTest): Promise<void> {
+async function checkRevision({ operator, history, backups, restorable }: HistoryUnderTest): Promise<void> {
   const { world } = operator;
-  const { life: timeline, last: newest } = backups.at(-1)!.state;
+  const { timeline, last: newest } = backups.at(-1)!.state;
   const { last } = randomPick(
     world.checkPrng,
     timeline.ancestry.flatMap(({ log }) => log),
@@ -172,14 +172,14 @@ async function checkRevision({ operator, history, made: backups, restorable }: H
     throw violation(request, result, "a sound backup is refused");
 }
 
-async function checkTime({ operator, history, made: backups, restorable }: HistoryUnderTest): Promise<void> {
+async function checkTime({ operator, history, backups, restorable }: HistoryUnderTest): Promise<void> {
   const { world } = operator;
   const request = { target: { time: timeNear(operator) }, history };
   const result = await runRestore(operator, request);
   if (!(result.outcome instanceof Error)) return world.count("a time is restored");
   // Once a clock was set back, nobody can tell which backups are from before a time.
-  const isOrdered = backups[0]!.state.life.log.every(({ date }, index, log) => date >= (log[index - 1]?.date ?? 0));
+  const isOrdered = backups[0]!.state.timeline.log.every(({ date }, index, log) => date >= (log[index - 1]?.date ?? 0));
   const earlier = restorable.filter(({ manifest }) => manifest.createdAt <= request.target.time);
-  if (world.ledger.isSound && isOrdered && (result.states[0]?.last.revision ?? 0) < newestRevisionOf(earlier))
+  if (world.ledger.isAllIntact && isOrdered && (result.states[0]?.last.revision ?? 0) < newestRevisionOf(earlier))
     throw violation(request, result, "the last state before the time is not offered");
 }

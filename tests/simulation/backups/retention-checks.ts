@@ -1,4 +1,4 @@
-import { byAge } from "../../../libs/backup/src/backup-order";
+import { compareByAge } from "../../../libs/backup/src/backup-order";
 import { planRetention } from "../../../libs/backup/src/retention";
 import type { AgentView } from "./participants";
 import { blobName, isMerged } from "./ledger";
@@ -59,8 +59,8 @@ export class RetentionChecks {
   #expired({ site, settings }: AgentView): string[] | undefined {
     const { ledger } = this.world;
     const { stored } = ledger;
-    if (!ledger.isSound || stored.some(({ state }) => state.life !== site.life)) return undefined;
+    if (!ledger.isAllIntact || stored.some(({ state }) => state.timeline !== site.timeline)) return undefined;
     const backups = stored.filter((backup) => !isMerged(backup, stored)).map(({ manifest }) => manifest);
-    return planRetention(backups.sort(byAge), settings.retention, site.date()).drop.map(({ id }) => id);
+    return planRetention(backups.sort(compareByAge), settings.retention, site.date()).drop.map(({ id }) => id);
   }
 }

@@ -1,8 +1,8 @@
 /** Turns a true state into the rows that a member sends, and the rows of a chain back into the data with which a restore ends. */
 import { encodeAuth, NO_AUTH } from "@quorate/auth";
 import { readUint32, readUint64, utf8, writeUint32, writeUint64 } from "@quorate/base";
-import type { RestoreRequest } from "@quorate/restore";
-import { NO_ACCESS, withAccessRows, type Access } from "@quorate/state-machine";
+import type { StateRestoreRequest } from "@quorate/restore";
+import { NO_AUTH_OR_QUOTAS, withAccessRows, type AuthAndQuotas } from "@quorate/state-machine";
 import { decodeSnapshotRows, type ColumnRows } from "@quorate/wire";
 import type { Data, State, TrueAccess, Write } from "./truth";
 import { Violation } from "./violation";
@@ -39,7 +39,7 @@ function toMetaRows({ last, index, compactRevision, access: { users, quota } }: 
   return { column: "meta", keys: [...rows.keys()].map((key) => utf8(key)), values: [...rows.values()] };
 }
 
-export function toTrueAccess({ auth, quotas }: Access): TrueAccess {
+export function toTrueAccess({ auth, quotas }: AuthAndQuotas): TrueAccess {
   return { users: auth.revision - NO_AUTH.revision, quota: quotas[0]?.limits.bytes ?? 0 };
 }
 
@@ -62,7 +62,7 @@ function encodeValue({ id }: Write): Uint8Array {
  * @throws {Violation} The chain mixes histories, has a hole, or lacks the revision.
  */
 export async function replay(
-  { backups, revision: targetRevision }: Pick<RestoreRequest, "backups" | "revision">,
+  { backups, revision: targetRevision }: Pick<StateRestoreRequest, "backups" | "revision">,
   writes: readonly Write[],
 ): Promise<Data> {
   let [last, meta]: [Write?, ColumnRows?] = [];
@@ -90,5 +90,5 @@ export async function replay(
   while (last !== undefined && last.revision > Math.max(targetRevision, compactRevision)) last = last.before;
   if (last?.revision !== targetRevision)
     throw new Violation(`a chain gives revision ${last?.revision} instead of ${targetRevision}`);
-  return { last, access: toTrueAccess(withAccessRows(NO_ACCESS, meta!)) };
+  return { last, access: toTrueAccess(withAccessRows(NO_AUTH_OR_QUOTAS, meta!)) };
 }

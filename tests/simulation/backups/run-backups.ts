@@ -2,7 +2,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { AGENT_ACCIDENTS, skipTime, type Accident } from "./agent-accidents";
-import { CLUSTER_ACCIDENTS, foundCluster } from "./cluster-accidents";
+import { CLUSTER_ACCIDENTS, bootstrapCluster } from "./cluster-accidents";
 import { Observer } from "./observer";
 import { Operator } from "./operator";
 import { checkRestores } from "./restore-checks";
@@ -10,7 +10,7 @@ import { DIRECTORY_ACCIDENTS, createKey, KEY_ACCIDENTS } from "./setup-accidents
 import type { Site } from "./site";
 import { checkStatus } from "./status-checks";
 import { TARGET_ACCIDENTS } from "./target-accidents";
-import { CALM_MS, NOTICE_MS, SECOND } from "./times";
+import { SETTLE_MS, DETECTION_MS, SECOND } from "./times";
 import { World, type Trace } from "./world";
 
 const ACCIDENTS = {
@@ -37,8 +37,8 @@ const PAUSES_MS = [
   15 * SECOND,
   40 * SECOND,
   40 * SECOND,
-  NOTICE_MS + 10 * SECOND,
-  CALM_MS + 10 * SECOND,
+  DETECTION_MS + 10 * SECOND,
+  SETTLE_MS + 10 * SECOND,
 ];
 const CHECK_INTERVAL_MS = 25 * SECOND;
 
@@ -57,13 +57,13 @@ export async function runBackups(seed: number, { focus, trace }: RunOptions = {}
     focus ?? Array.from({ length: randomPick(prng, [2, 3, 3, 5, 10]) }, () => randomPick(prng, all));
   if (kinds.some((kind) => kind in DIRECTORY_ACCIDENTS)) world.address = "/mnt/backups";
   if (randomChance(prng, kinds.some((kind) => kind in KEY_ACCIDENTS) ? 0.8 : 0.2)) world.key = createKey(world);
-  foundCluster(world);
+  bootstrapCluster(world);
   await advanceWithChecks(world, 30 * SECOND);
   for (let step = 0; step < STEPS_PER_ACCIDENT_KIND * Math.max(2, kinds.length); step += 1) {
-    for (const site of world.sites) site.copies.push(site.life.state);
+    for (const site of world.sites) site.copies.push(site.timeline.state);
     const kind = randomPick(prng, kinds);
     const site = randomPick(prng, [...world.sites]);
-    world.disturb();
+    world.recordAccident();
     if (randomChance(prng, 0.4)) skipTime(world);
     world.trace(`${site.name}: ${kind}`);
     world.count(kind);
@@ -72,7 +72,7 @@ export async function runBackups(seed: number, { focus, trace }: RunOptions = {}
     await advanceWithChecks(world, randomPick(prng, PAUSES_MS) + randomInteger(prng, 1, 500));
     await turn(); // lets the process see signals and deadlines
   }
-  while (world.calmMs < CALM_MS + CHECK_INTERVAL_MS) await advanceWithChecks(world, CHECK_INTERVAL_MS);
+  while (world.msSinceAccident < SETTLE_MS + CHECK_INTERVAL_MS) await advanceWithChecks(world, CHECK_INTERVAL_MS);
   return world;
 }
 
@@ -80,7 +80,7 @@ export async function runBackups(seed: number, { focus, trace }: RunOptions = {}
 async function advanceWithChecks(world: World<Site>, ms: number): Promise<void> {
   const end = world.time.now() + ms;
   do {
-    await world.pass(Math.min(CHECK_INTERVAL_MS, end - world.time.now()));
+    await world.advance(Math.min(CHECK_INTERVAL_MS, end - world.time.now()));
     // No time passes during a check, so the statuses, the target and the truth are of one moment.
     const statuses = new Map<Site, AgentStatus | undefined>();
     for (const site of world.sites) statuses.set(site, await site.status());

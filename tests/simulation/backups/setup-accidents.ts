@@ -3,7 +3,7 @@ import { BackupKey, parseBackupName } from "@quorate/backup";
 import { randomChance, randomPick } from "@quorate/base";
 import { restartAgents, type Accident } from "./agent-accidents";
 import { Target } from "./target";
-import { NOTICE_MS, SECOND } from "./times";
+import { DETECTION_MS, SECOND } from "./times";
 import { Violation } from "./violation";
 import type { World } from "./world";
 
@@ -18,10 +18,10 @@ export function createKey(world: World, former: readonly BackupKey[] = []): Back
 function rotate(keepsFormer: boolean): Accident {
   return (world) => {
     const { target, key: old } = world;
-    const former = old !== undefined && keepsFormer ? old.ids.map((id) => old.withId(id)!) : [];
+    const former = old !== undefined && keepsFormer ? old.ids.map((id) => old.findById(id)!) : [];
     const key = createKey(world, former);
     world.key = key;
-    world.formerMeans.push({ target, key: old });
+    world.formerSetups.push({ target, key: old });
     if (former.length === 0) world.corruptAt = world.time.now();
     for (const site of world.sites)
       if (old === undefined || randomChance(world.prng, 0.3)) restartAgents(site);
@@ -39,7 +39,7 @@ export const DIRECTORY_ACCIDENTS = {
   "the agent moves to a machine with a directory of its own": (world, site) => {
     const stale = new Target(() => world.date());
     for (const [name, blob] of world.target.blobs) stale.blobs.set(name, blob);
-    world.formerMeans.push({ target: stale, key: world.key });
+    world.formerSetups.push({ target: stale, key: world.key });
     world.target.blobs.clear();
     world.corruptAt = world.time.now();
     for (const agent of site.agents) agent.kill();
@@ -53,18 +53,18 @@ export const DIRECTORY_ACCIDENTS = {
       site.memory.targets.some(({ host }) => host === `${site.name}-machine${machine}`);
     if (![site.firstMachine, ...[...site.agents].map(({ machine }) => machine)].every(isKnown)) return;
     // While `--begin-anew` is pending, the agent would accept the empty directory as the new target.
-    if (site.isBeginningAnew) return;
+    if (site.isBeginAnewPending) return;
     const mountPoint = new Target(() => world.date());
     site.belowMount = mountPoint;
     world.corruptAt = time.now();
     if (randomChance(prng, 0.5)) restartAgents(site);
-    await world.pass(IN_PROGRESS_MS);
+    await world.advance(IN_PROGRESS_MS);
     const earlierBlobs = new Set(mountPoint.blobs.keys());
     // A continuous backup stores this without a listing, whereas a request begins with one.
-    world.write(site.life);
-    await world.pass(5 * SECOND);
+    world.write(site.timeline);
+    await world.advance(5 * SECOND);
     site.requestBackup(randomChance(prng, 0.5));
-    await world.pass(randomPick(prng, [20 * SECOND, NOTICE_MS]));
+    await world.advance(randomPick(prng, [20 * SECOND, DETECTION_MS]));
     world.count("a share is missed");
     const stored = mountPoint.blobs.keys().find((name) => !earlierBlobs.has(name) && parseBackupName(name) !== undefined);
     if (stored !== undefined) throw new Violation(`${stored} is written below the mount point`);

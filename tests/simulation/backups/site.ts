@@ -10,7 +10,7 @@ import { CLUSTER, serveMember, SUBJECTS, type MemberViews } from "./members";
 import type { AgentSettings, SiteView } from "./participants";
 import { checkRequested } from "./request-checks";
 import type { Target } from "./target";
-import type { Life, State } from "./truth";
+import type { ClusterTimeline, State } from "./truth";
 import type { World } from "./world";
 
 const THREE_MEMBER_IDS = [1n, 2n, 3n] as bigint[] as MemberId[];
@@ -22,12 +22,12 @@ export class Site implements MemberViews, SiteView {
   readonly members: readonly MemberId[];
   readonly memory = new ScriptedMemory();
   /** The member starts that are recorded in the data of each timeline. */
-  readonly #starts = new Map<Life | undefined, ScriptedMemory["starts"]>();
+  readonly #starts = new Map<ClusterTimeline | undefined, ScriptedMemory["starts"]>();
   readonly agents = new Set<AgentProcess>();
   /** Old copies of its data directory. */
   readonly copies: State[] = [];
   /** The timelines that have run at this site, the current one last, with the times at which they began. */
-  readonly lives: { readonly life: Life; readonly at: number }[] = [];
+  readonly timelines: { readonly timeline: ClusterTimeline; readonly at: number }[] = [];
   /** The last state that its members have sent, for each revision and log index. */
   readonly sentStates = new Map<string, State>();
   /** The chance of a write in each second. */
@@ -43,7 +43,7 @@ export class Site implements MemberViews, SiteView {
   belowMount: Target | undefined;
   readonly busy = new Set<MemberId>();
   /** True while the operator waits for the response to `--begin-anew`. */
-  isBeginningAnew = false;
+  isBeginAnewPending = false;
   incarnation = 1;
   /** The state at which all members are while they replay their logs. */
   replaying: State | undefined;
@@ -60,7 +60,7 @@ export class Site implements MemberViews, SiteView {
 
   constructor(
     private readonly world: World,
-    timeline: Life,
+    timeline: ClusterTimeline,
     public settings: AgentSettings,
   ) {
     const { time, prng } = world;
@@ -77,8 +77,8 @@ export class Site implements MemberViews, SiteView {
     for (const member of this.members) serveMember(member, this.network.connect(`n${member}`), this);
   }
 
-  get life(): Life {
-    return this.lives.at(-1)!.life;
+  get timeline(): ClusterTimeline {
+    return this.timelines.at(-1)!.timeline;
   }
 
   get voters(): readonly MemberId[] {
@@ -108,7 +108,7 @@ export class Site implements MemberViews, SiteView {
 
   set clockErrorMs(ms: number) {
     this.#clockErrorMs = ms;
-    this.life.setClock(ms);
+    this.timeline.setClock(ms);
   }
 
   /** Returns the date by the clocks of this site's machines. */
@@ -119,10 +119,10 @@ export class Site implements MemberViews, SiteView {
   stateOf(member: MemberId): State | undefined {
     if (!this.isRunning) return undefined;
     if (this.partition !== undefined) return member === this.members[0] ? this.partition.state : undefined;
-    return (member === this.members[2] ? this.lagging : undefined) ?? this.replaying ?? this.life.state;
+    return (member === this.members[2] ? this.lagging : undefined) ?? this.replaying ?? this.timeline.state;
   }
 
-  sent(state: State): void {
+  onStateSent(state: State): void {
     this.sentStates.set(`${state.last.revision} ${state.index}`, state);
   }
 
@@ -136,25 +136,25 @@ export class Site implements MemberViews, SiteView {
   replayFrom(state: State): void {
     this.replaying = state;
     this.incarnation += 1;
-    this.memory.start(this.life.state.index);
-    this.#starts.set(this.life, this.memory.starts);
+    this.memory.start(this.timeline.state.index);
+    this.#starts.set(this.timeline, this.memory.starts);
   }
 
   /** Stops all members, and starts them on other data. */
-  restartWith(timeline: Life, downMs: number): void {
+  restartWith(timeline: ClusterTimeline, downMs: number): void {
     this.#begin(timeline);
     this.#downUntil = this.world.time.now() + downMs;
     this.partition = undefined;
     this.lagging = undefined;
   }
 
-  #begin(timeline: Life): void {
-    this.lives.push({ life: timeline, at: this.world.time.now() });
+  #begin(timeline: ClusterTimeline): void {
+    this.timelines.push({ timeline, at: this.world.time.now() });
     timeline.setClock(this.#clockErrorMs);
     this.knownBackups = [];
     this.reportedBackup = undefined;
-    const isCopy = timeline.source?.life.lineage === timeline.lineage;
-    this.memory.start(timeline.source?.index ?? 0, (isCopy && this.#starts.get(timeline.source?.life)) || []);
+    const isCopy = timeline.source?.timeline.lineage === timeline.lineage;
+    this.memory.start(timeline.source?.index ?? 0, (isCopy && this.#starts.get(timeline.source?.timeline)) || []);
     this.#starts.set(timeline, this.memory.starts);
   }
 
@@ -167,13 +167,13 @@ export class Site implements MemberViews, SiteView {
   requestBackup(full: boolean, beginAnew = false): void {
     const request = utf8(JSON.stringify({ full, beginAnew }));
     const reply = `backup-now.${this.world.nextId()}`;
-    const { state } = this.life;
-    this.isBeginningAnew ||= beginAnew;
+    const { state } = this.timeline;
+    this.isBeginAnewPending ||= beginAnew;
     this.#client.subscribe(reply, ({ payload }) => {
       // Without an active agent, the broker answers with an empty message.
       if (payload.length === 0) return;
       const notice = JSON.parse(decodeUtf8(payload)) as BackupNotice;
-      if (beginAnew && notice.kind !== "progress") this.isBeginningAnew = false;
+      if (beginAnew && notice.kind !== "progress") this.isBeginAnewPending = false;
       checkRequested(this.world, this, state, notice);
     });
     this.#client.publish(SUBJECTS.api("backup", "now"), request, { reply });
@@ -189,7 +189,7 @@ export class Site implements MemberViews, SiteView {
     this.#client.request(SUBJECTS.api("backup", "status"), EMPTY_BYTES, { timeoutMs: 1 }, (result) => {
       if (result.kind === "answer") status = JSON.parse(decodeUtf8(result.payload)) as AgentStatus;
     });
-    await this.world.pass(0);
+    await this.world.advance(0);
     return status;
   }
 }

@@ -5,7 +5,7 @@ import { describe, type Operator, type Outcome, type Restored } from "./operator
 import type { Site } from "./site";
 import { findNewestWrite } from "./truth";
 import { Violation } from "./violation";
-import { CALM_MS, NOTICE_MS, SECOND } from "./times";
+import { SETTLE_MS, DETECTION_MS, SECOND } from "./times";
 import type { World } from "./world";
 
 /** The manual's time for noticing the loss of the leader, or of all members. */
@@ -29,11 +29,11 @@ export async function checkStatus(
   const now = world.time.now();
   if (now - (site.partition?.at ?? now) > LEADER_LOSS_DETECTION_MS)
     throw new Violation(`${site.name} is ok, though its agent sees no leader`);
-  if (now - (world.target.outage?.at ?? now) > NOTICE_MS)
+  if (now - (world.target.outage?.at ?? now) > DETECTION_MS)
     throw new Violation(`${site.name} is ok, though the target is dead`);
   if (
-    now - world.corruptAt > NOTICE_MS &&
-    (site.lives.length === 1 || now - site.lives.at(-1)!.at > NOTICE_MS)
+    now - world.corruptAt > DETECTION_MS &&
+    (site.timelines.length === 1 || now - site.timelines.at(-1)!.at > DETECTION_MS)
   )
     await checkOkGuarantee(operator, site, status);
 }
@@ -42,14 +42,14 @@ export async function checkStatus(
 function requestBeginAnew(world: World, site: Site): void {
   if (world.corruptAt === -Infinity) throw new Violation(`${site.name} misses backups, though none was lost`);
   world.count("the operator begins anew");
-  world.disturb();
+  world.recordAccident();
   site.requestBackup(true, true);
 }
 
 /** Checks that a restore has every write that the ok status and its lag guarantee. */
 async function checkOkGuarantee(operator: Operator, site: Site, status: AgentStatus): Promise<void> {
   const { world } = operator;
-  const { life: timeline, name, partition, lastPartition } = site;
+  const { timeline, name, partition, lastPartition } = site;
   const { lagMs, histories } = status;
   if (lagMs === undefined || histories === undefined)
     throw new Violation(`${name} is ok without a lag or a history`);
@@ -72,16 +72,16 @@ async function checkOkGuarantee(operator: Operator, site: Site, status: AgentSta
   // Backups of another key may be those of another cluster.
   if (defaultRestore instanceof Error && contents.problems.some(({ unverified }) => unverified)) return;
   const newestHistory = contents.histories.at(-1)!;
-  const firstAt = Math.min(...newestHistory.made.map(({ id }) => world.ledger.backups.get(id)!.completedAt));
+  const firstAt = Math.min(...newestHistory.ownBackups.map(({ id }) => world.ledger.backups.get(id)!.completedAt));
   world.count("a restore takes a foreign history");
-  if (newestHistory.id === histories.own || (!histories.foreign.includes(newestHistory.id) && now - firstAt > NOTICE_MS))
+  if (newestHistory.id === histories.own || (!histories.foreign.includes(newestHistory.id) && now - firstAt > DETECTION_MS))
     throw new Violation(`${name} is ok and doesn't warn, but a restore without a history ${describe(defaultRestore)}`);
 }
 
 /** Restores the newest state. A lost or unreadable manifest can't be assigned to a history. If it may be a later backup, the restore refuses and only suggests the newest state, and this function follows that suggestion. */
 async function restoreNewest(operator: Operator, history: string | undefined): Promise<Outcome> {
   const outcome = await operator.restore({ target: "newest", history });
-  const offer = outcome instanceof PointUnavailableError ? outcome.offers.at(-1) : undefined;
+  const offer = outcome instanceof PointUnavailableError ? outcome.alternatives.at(-1) : undefined;
   if (offer === undefined) return outcome;
   const contents = await operator.repository.list();
   const listed = new Set(contents.manifests.map(({ id }) => id));
@@ -98,7 +98,7 @@ async function restoreNewest(operator: Operator, history: string | undefined): P
 
 /** Returns the part of a backup's age that the lag omits. An agent knows the age of an earlier agent's backup only from its date, so it misses the time by which the clock has been set back since. */
 function hiddenAgeMs({ ledger }: World, site: Site, { active }: AgentStatus, { plan }: Restored): number {
-  const { maker, clockErrorMs } = ledger.backups.get(plan.point.chain.at(-1)!.id)!;
+  const { agentId: maker, clockErrorMs } = ledger.backups.get(plan.point.chain.at(-1)!.id)!;
   return maker === active.id ? 0 : Math.max(0, clockErrorMs - site.clockErrorMs);
 }
 
@@ -114,9 +114,9 @@ function checkStalls(world: World, site: Site, status: AgentStatus | undefined):
 }
 
 function checkRecovery(world: World, site: Site, status: AgentStatus | undefined): void {
-  const { target, calmMs } = world;
+  const { target, msSinceAccident: calmMs } = world;
   const agents = [...site.agents];
-  if (calmMs < CALM_MS || agents.length === 0 || site.partition !== undefined) return;
+  if (calmMs < SETTLE_MS || agents.length === 0 || site.partition !== undefined) return;
   if (target.outage !== undefined || target.capacityBytes < Infinity) return;
   // An agent refuses a cluster that has started on an empty disk, and says what to do.
   if (
@@ -129,7 +129,7 @@ function checkRecovery(world: World, site: Site, status: AgentStatus | undefined
   const { isContinuous, incrementalSeconds } = agents.find(({ id }) => id === status.active.id)!.settings;
   const periodMs = isContinuous ? 0 : incrementalSeconds * SECOND;
   // Lateness and the lag end with the next scheduled backup.
-  const isBehind = calmMs > CALM_MS + periodMs && (status.late || status.lagMs! > periodMs + 30 * SECOND);
+  const isBehind = calmMs > SETTLE_MS + periodMs && (status.late || status.lagMs! > periodMs + 30 * SECOND);
   if (status.unconfirmed !== undefined || isBehind)
     throw new Violation(
       `${site.name} doesn't become ok: ${status.unconfirmed ?? `its lag is ${status.lagMs} ms`}`,

@@ -2,7 +2,7 @@ import { BlobStoreError, type BlobInfo, type BlobStore } from "@quorate/backup";
 import { pause, type Clock } from "@quorate/base";
 import { ID_PREFIXES } from "../../../libs/backup/src/backup-names";
 import { CLUSTER } from "./members";
-import { joined, type Target } from "./target";
+import { concatChunks, type Target } from "./target";
 
 export interface TargetAccessDependencies {
   /** Returns the target that the address leads to on the agent's machine now. */
@@ -37,13 +37,13 @@ export class TargetAccess implements BlobStore {
     this.location = dependencies.target().location;
   }
 
-  get trouble(): string | undefined {
+  get retryReason(): string | undefined {
     return this.retried.size > 0 ? "it is down" : undefined;
   }
 
   async write(name: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
     const { target, wrote, refusedWrite } = this.dependencies;
-    const bytes = await joined(content);
+    const bytes = await concatChunks(content);
     return await this.#request(() => {
       try {
         const info = target().put(name, bytes);

@@ -27,7 +27,7 @@ function onRandomBlob(fault: (world: World, name: string) => void): Accident {
 function endLater(world: World, seconds: readonly number[], what: string, end: () => void): void {
   world.time.setTimer(randomPick(world.prng, seconds) * SECOND, () => {
     world.trace(what);
-    world.disturb();
+    world.recordAccident();
     end();
   });
 }
@@ -109,7 +109,7 @@ export const TARGET_ACCIDENTS = {
     world.trace(`it is ${history.id}`);
     world.corruptAt = world.time.now();
     const { usable } = ledger;
-    const discardedIds = new Set(history.made.map(({ id }) => id));
+    const discardedIds = new Set(history.ownBackups.map(({ id }) => id));
     for (const backup of planDiscard(contents, [history]).toReversed()) await repository.remove(backup);
     const after = findRestorable(ledger.usable);
     const lost = [...findRestorable(usable)].find(

@@ -39,7 +39,7 @@ export class Target implements BlobStore {
   }
 
   async write(name: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
-    return this.put(name, await joined(content));
+    return this.put(name, await concatChunks(content));
   }
 
   put(name: string, bytes: Uint8Array): BlobInfo {
@@ -108,7 +108,7 @@ export function directoryOf(name: string): string {
   return name.slice(0, name.lastIndexOf("/"));
 }
 
-export async function joined(content: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+export async function concatChunks(content: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   for await (const part of content) parts.push(Uint8Array.from(part));
   return Buffer.concat(parts);

@@ -12,7 +12,7 @@ export interface Write {
   readonly hasEvent: boolean;
 }
 
-export const EMPTY: Write = { id: 0, revision: 1, before: undefined, at: 0, hasEvent: false };
+export const EMPTY_STORE_WRITE: Write = { id: 0, revision: 1, before: undefined, at: 0, hasEvent: false };
 
 /** Users, roles and quotas, which change without a new revision. Each change gets a new number; 0: there have never been any. */
 export interface TrueAccess {
@@ -32,13 +32,13 @@ export function isSameData({ last, access }: Data, other: Data): boolean {
 
 /** A member's data at one log entry. */
 export interface State extends Data {
-  readonly life: Life;
+  readonly timeline: ClusterTimeline;
   readonly index: number;
   readonly compactRevision: number;
 }
 
 /** The data of a cluster from its bootstrap, rollback, recovery or restore on, like a timeline in PostgreSQL. The backups of one timeline must form one history. */
-export class Life {
+export class ClusterTimeline {
   state: State;
   /** Its states, with what its clock showed when each began. A jump of the clock repeats a state. */
   readonly log: { readonly state: State; readonly date: number }[] = [];
@@ -55,16 +55,16 @@ export class Life {
     private readonly date: () => number,
   ) {
     const access = { users: 0, quota: 0 };
-    this.state = { last: EMPTY, access, index: 3, compactRevision: -1, ...source, life: this };
+    this.state = { last: EMPTY_STORE_WRITE, access, index: 3, compactRevision: -1, ...source, timeline: this };
   }
 
   /** This timeline, and those from which it descends. The last one began with a bootstrap. */
-  get ancestry(): Life[] {
-    return [this, ...(this.source?.life.ancestry ?? [])];
+  get ancestry(): ClusterTimeline[] {
+    return [this, ...(this.source?.timeline.ancestry ?? [])];
   }
 
   /** Whether both timelines descend from the same bootstrap. */
-  isRelatedTo(other: Life): boolean {
+  isRelatedTo(other: ClusterTimeline): boolean {
     return this.ancestry.at(-1) === other.ancestry.at(-1);
   }
 
@@ -103,21 +103,21 @@ export class Life {
   }
 
   /** Whether this timeline's log contains the very entry of that state. */
-  continues({ life: timeline, index }: State): boolean {
+  continues({ timeline, index }: State): boolean {
     const { source } = this;
     if (timeline === this) return true;
-    return source !== undefined && index <= source.index && source.life.continues({ ...source, life: timeline, index });
+    return source !== undefined && index <= source.index && source.timeline.continues({ ...source, timeline, index });
   }
 
   /** Whether this timeline once had the keys of that state, as the same cluster or as a copy of it. */
   inherits(state: State): boolean {
-    return this.has(state.last) && this.#comesFrom(state.life.lineage);
+    return this.has(state.last) && this.#comesFrom(state.timeline.lineage);
   }
 
   #comesFrom(cluster: Lineage): boolean {
     return (
       isSameCluster(this.lineage, cluster) ||
-      (this.source !== undefined && this.source.life.#comesFrom(cluster))
+      (this.source !== undefined && this.source.timeline.#comesFrom(cluster))
     );
   }
 }

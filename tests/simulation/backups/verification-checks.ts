@@ -1,16 +1,16 @@
 /** An agent's verification passes only backups that can be restored, and fails only for a reason. */
-import type { scratchHash } from "@quorate/restore";
+import type { hashInScratchDirectory } from "@quorate/restore";
 import { blobName } from "./ledger";
 import type { AgentView } from "./participants";
 import { replay } from "./rows";
-import { CALM_MS } from "./times";
+import { SETTLE_MS } from "./times";
 import { Violation } from "./violation";
 import type { World } from "./world";
 
-/** Stands in for `scratchHash`. The hash of a state is the id of its last write. */
+/** Stands in for `hashInScratchDirectory`. The hash of a state is the id of its last write. */
 export async function scratchRestore(
   world: World,
-  request: Parameters<typeof scratchHash>[0],
+  request: Parameters<typeof hashInScratchDirectory>[0],
 ): Promise<number> {
   const { last } = await replay(request, world.writes).catch((error: unknown) => {
     if (error instanceof Violation) world.report(`in a verification, ${error.message}`);
@@ -28,14 +28,14 @@ export function checkVerified(world: World, { name }: AgentView, ids: readonly s
   const corruptId = ids.find((id) => {
     const rottedAt = world.target.blobs.get(blobName(world.ledger.backups.get(id)!, "data"))?.rottedAt;
     // More recent bit rot may have happened after the agent read the blob.
-    return world.time.now() - (rottedAt ?? Infinity) > CALM_MS / 2;
+    return world.time.now() - (rottedAt ?? Infinity) > SETTLE_MS / 2;
   });
   if (corruptId !== undefined) world.report(`${name} passes the rotten backup ${corruptId}`);
 }
 
 export function checkFailedVerification(world: World, { name, site }: AgentView): void {
   world.count("a verification fails");
-  const isTargetHealthy = world.ledger.isSound && world.corruptAt === -Infinity && world.target.outage === undefined;
-  if (isTargetHealthy && site.partition === undefined && world.calmMs > CALM_MS / 2)
+  const isTargetHealthy = world.ledger.isAllIntact && world.corruptAt === -Infinity && world.target.outage === undefined;
+  if (isTargetHealthy && site.partition === undefined && world.msSinceAccident > SETTLE_MS / 2)
     world.report(`${name} fails to verify sound backups`);
 }

@@ -1,10 +1,10 @@
 import type { BackupKey } from "@quorate/backup";
-import { everyBeat, randomChance, randomPick, seededPrng, VirtualTime, type Prng } from "@quorate/base";
+import { setAlignedInterval, randomChance, randomPick, seededPrng, VirtualTime, type Prng } from "@quorate/base";
 import { Ledger } from "./ledger";
 import type { AgentObserver, SiteView } from "./participants";
 import { Target } from "./target";
 import { SECOND } from "./times";
-import { EMPTY, type Life, type Write } from "./truth";
+import { EMPTY_STORE_WRITE, type ClusterTimeline, type Write } from "./truth";
 import { Violation } from "./violation";
 
 export type Trace = (line: string, details?: object) => void;
@@ -24,12 +24,12 @@ export class World<Site extends SiteView = SiteView> {
   /** What the key file of all agents holds. */
   key: BackupKey | undefined;
   /** The key files and directories of earlier times, which an operator may still use. */
-  readonly formerMeans: { readonly target: Target; readonly key: BackupKey | undefined }[] = [];
+  readonly formerSetups: { readonly target: Target; readonly key: BackupKey | undefined }[] = [];
   readonly ledger = new Ledger(this);
   readonly observer: AgentObserver;
   readonly sites = new Set<Site>();
   /** All writes, indexed by their ids. */
-  readonly writes: Write[] = [EMPTY];
+  readonly writes: Write[] = [EMPTY_STORE_WRITE];
   /** How often each check had something to check. */
   readonly counts = new Map<string, number>();
   readonly requestMsMax: number;
@@ -52,18 +52,18 @@ export class World<Site extends SiteView = SiteView> {
     this.checkPrng = seededPrng(seed + 1);
     this.observer = observe(this);
     this.requestMsMax = randomPick(this.prng, [0, 20, 300]);
-    everyBeat(this.time, SECOND, () => {
+    setAlignedInterval(this.time, SECOND, () => {
       for (const site of this.sites)
-        if (site.isServing && randomChance(this.prng, site.writeChance)) this.write(site.life);
+        if (site.isServing && randomChance(this.prng, site.writeChance)) this.write(site.timeline);
       for (const site of this.sites)
-        if (site.isServing && randomChance(this.prng, site.accessChance)) this.changeAccess(site.life);
+        if (site.isServing && randomChance(this.prng, site.accessChance)) this.changeAccess(site.timeline);
       // No listing shows bit rot. So for the agents it always counts as fresh corruption that they have not listed yet.
-      if (this.ledger.hasRot(this.target)) this.corruptAt = this.time.now();
+      if (this.ledger.hasBitRot(this.target)) this.corruptAt = this.time.now();
     });
   }
 
   /** The time since the last accident. */
-  get calmMs(): number {
+  get msSinceAccident(): number {
     return this.time.now() - this.lastAccidentAt;
   }
 
@@ -82,7 +82,7 @@ export class World<Site extends SiteView = SiteView> {
    *
    * @param jump If not 0, the revision rises by this much without an event, and all history is compacted.
    */
-  write(timeline: Life, jump = 0): void {
+  write(timeline: ClusterTimeline, jump = 0): void {
     const { last: before } = timeline.state;
     const revision = before.revision + Math.max(1, jump);
     const last = {
@@ -97,14 +97,14 @@ export class World<Site extends SiteView = SiteView> {
   }
 
   /** Changes users or a quota. */
-  changeAccess(timeline: Life): void {
+  changeAccess(timeline: ClusterTimeline): void {
     timeline.apply({
       access: { ...timeline.state.access, [randomPick(this.prng, ["users", "quota"])]: this.nextId() },
     });
   }
 
   /** Records that an accident happens now. */
-  disturb(): void {
+  recordAccident(): void {
     this.lastAccidentAt = this.time.now();
   }
 
@@ -123,7 +123,7 @@ export class World<Site extends SiteView = SiteView> {
   }
 
   /** Runs the timers one by one, each with all promises that it settles. @throws {Violation} */
-  async pass(ms: number): Promise<void> {
+  async advance(ms: number): Promise<void> {
     const end = { isReached: false };
     // The second timer comes after the messages that are sent at that very time.
     this.time.setTimer(ms, () => this.time.post(() => this.time.post(() => (end.isReached = true))));

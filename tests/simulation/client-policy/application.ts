@@ -2,7 +2,7 @@ import { binaryString, randomInteger, decodeUtf8 } from "@quorate/base";
 import { decodeBatchRequest, parseClusterName, PublicSubjects } from "@quorate/protocol";
 import { groupSubjectOf, InstanceChoice, isEcho, type Transport } from "@quorate/transport";
 import { BrokerPings } from "@quorate/transport-nats";
-import { Denials } from "../../../libs/client/src/connection/denials";
+import { BrokerDenials } from "../../../libs/client/src/connection/denials";
 import { ServiceRequests } from "../../../libs/client/src/connection/service-requests";
 import { QuorateError } from "../../../libs/client/src/errors";
 import { BrokerChoice, type BrokerConnection } from "../../../libs/client/src/policy/broker-choice";
@@ -37,7 +37,7 @@ export class Application {
   /** When the last call failed. A transaction that was aborted after too many conflicts doesn't count. */
   failedAt = -Infinity;
   /** Counts the requests beyond first attempts: repeated calls in batches, and all requests that are no batches. */
-  furtherRequests = 0;
+  extraRequests = 0;
   /** Counts the probes, which no service sees. */
   probes = 0;
   readonly #sent = new Set<string>();
@@ -63,7 +63,7 @@ export class Application {
     const choice = new BrokerChoice(this.#instrument(world.connect(first)), brokers, clock);
     this.#choice = choice;
     const { transport } = choice;
-    const connected = { transport, inboxPrefix: "_INBOX", denials: new Denials(undefined) };
+    const connected = { transport, inboxPrefix: "_INBOX", denials: new BrokerDenials(undefined) };
     const requests = new ServiceRequests(connected, new PublicSubjects(parseClusterName("sim")), clock);
     const randomId = (): bigint => (BigInt(prng.next()) << 32n) | BigInt(prng.next());
     this.client = new QuorateClient(
@@ -103,8 +103,8 @@ export class Application {
     for (let index = 0; index < transactions; index += 1) this.#increment(`${COUNTERS}${this.name}/${index}`);
   }
 
-  resetFurtherRequests(): void {
-    this.furtherRequests = this.probes = 0;
+  resetExtraRequests(): void {
+    this.extraRequests = this.probes = 0;
     this.#sent.clear();
   }
 
@@ -173,10 +173,10 @@ export class Application {
     const request = transport.request.bind(transport);
     transport.request = (subject, payload, options, callback) => {
       if (isEcho(options.headers)) this.probes += 1;
-      else if (!(groupSubjectOf(subject) ?? subject).endsWith(".batch")) this.furtherRequests += 1;
+      else if (!(groupSubjectOf(subject) ?? subject).endsWith(".batch")) this.extraRequests += 1;
       else
         for (const call of decodeBatchRequest(payload).map(({ bytes }) => binaryString(bytes)))
-          if (this.#sent.has(call)) this.furtherRequests += 1;
+          if (this.#sent.has(call)) this.extraRequests += 1;
           else this.#sent.add(call);
       request(subject, payload, options, callback);
     };
@@ -187,7 +187,7 @@ export class Application {
       isConnected: () => transport.status === "connected",
       ping: () => transport.flush(),
       receivedBytes: () => 0,
-      stale: () => this.#choice.silent(connection),
+      onStale: () => this.#choice.silent(connection),
     };
     pings.add(pinged);
     transport.onStatus((status) => status === "closed" && pings.remove(pinged));

@@ -47,9 +47,9 @@ const PROBES_MAX = 40;
 export async function runClients(seed: number): Promise<void> {
   const world = new World(seed);
   try {
-    await new ClientRun(world).play();
+    await new ClientRun(world).run();
   } catch (cause) {
-    throw new Error(`${world.story.join("\n")}\nSeed ${seed}: ${String(cause)}`, { cause });
+    throw new Error(`${world.traceLines.join("\n")}\nSeed ${seed}: ${String(cause)}`, { cause });
   }
 }
 
@@ -67,11 +67,11 @@ class ClientRun {
 
   constructor(private readonly world: World) {}
 
-  async play(): Promise<void> {
+  async run(): Promise<void> {
     const { world } = this;
     const { machines, prng } = world;
-    await world.until(() => machines.some(({ leads }) => leads), 10_000);
-    await world.pass(500);
+    await world.until(() => machines.some(({ isLeader: leads }) => leads), 10_000);
+    await world.advance(500);
     const applications = machines.map(
       (first, index) => new Application(`c${index + 1}`, first, world, this.#history),
     );
@@ -83,7 +83,7 @@ class ClientRun {
     for (const application of applications) application.work(() => isOver);
     for (let count = 0; count < FAULTS_PER_SEED; count += 1) {
       await this.#withLeases(() => this.#injectFault(randomPick(prng, FAULTS)));
-      if (world.isApart) await this.#withLeases(() => this.#injectServiceFault(randomPick(prng, SERVICE_FAULTS)));
+      if (world.hasSeparateServices) await this.#withLeases(() => this.#injectServiceFault(randomPick(prng, SERVICE_FAULTS)));
     }
     isOver = true;
     const haveEnded = await world.until(
@@ -91,7 +91,7 @@ class ClientRun {
       30_000,
     );
     check(haveEnded, "a call never ends");
-    await world.pass(5000);
+    await world.advance(5000);
 
     const log = world.log();
     this.#checkHistory(log);
@@ -117,11 +117,11 @@ class ClientRun {
   async #withLeases(injectFault: () => Promise<{ readonly mayCostLeases: boolean }>): Promise<void> {
     const { world } = this;
     const leases = await this.#settled(Promise.all(this.#applications.map(({ client }) => client.lease(10))));
-    await world.pass(randomInteger(world.prng, 0, 3400));
+    await world.advance(randomInteger(world.prng, 0, 3400));
     const { mayCostLeases } = await injectFault();
     world.trace("the fault is over");
     await this.#expectWrites(() => false);
-    await world.pass(3000);
+    await world.advance(3000);
     for (const [index, { lost }] of leases.entries())
       check(mayCostLeases || !lost.aborted, `c${index + 1}: ${String(lost.reason)}`);
     await this.#settled(Promise.all(leases.map((lease) => lease.revoke())));
@@ -132,17 +132,17 @@ class ClientRun {
     const { world } = this;
     const machine = randomPick(world.prng, world.machines);
     const since = world.now;
-    world.trace(`${fault} of ${machine.name}${machine.leads ? " (leader)" : ""} fails`);
+    world.trace(`${fault} of ${machine.name}${machine.isLeader ? " (leader)" : ""} fails`);
     if (fault === "lone gateway") world.cutGatewayOff(machine);
     else world.hangService(machine, fault, SERVICE_FAULT_MS);
-    const isElecting = fault === "raft-node" && machine.leads;
+    const isElecting = fault === "raft-node" && machine.isLeader;
     // An election may take several rounds, and nothing in the client can shorten that.
     if (isElecting) await this.#expectWrites((candidate) => candidate === machine);
     const worksAt = isElecting ? world.now + SERVICE_FAILOVER_MS - LATENCY_MS_MAX : since + SERVICE_FAILOVER_MS;
-    await world.pass(worksAt - LATENCY_MS_MAX - world.now);
+    await world.advance(worksAt - LATENCY_MS_MAX - world.now);
     while (world.now + LATENCY_MS_MAX < since + SERVICE_FAULT_MS) {
       const written = this.#applications.map(({ lastPut }) => lastPut.revision);
-      await world.pass(LATENCY_MS_MAX);
+      await world.advance(LATENCY_MS_MAX);
       for (const [index, { name, failedAt, waitingCalls, events }] of this.#applications.entries()) {
         check(failedAt <= worksAt, `a call of ${name} fails`);
         for (const { since: begunAt, isContended } of waitingCalls)
@@ -150,7 +150,7 @@ class ClientRun {
         check(events.at(-1)!.revision >= written[index]!, `the watch of ${name} waits`);
       }
     }
-    await world.pass(since + SERVICE_FAULT_MS - world.now);
+    await world.advance(since + SERVICE_FAULT_MS - world.now);
     world.cutGatewayOff(undefined);
     return { mayCostLeases: false };
   }
@@ -162,13 +162,13 @@ class ClientRun {
     const minority = this.#pickMinority();
     const noticedAfterMs = randomPick(prng, [200, 6000]); // a reset of the route, or its unanswered pings
     const isTotal = stopsAll(fault);
-    const names = minority.map(({ name, leads }) => (leads ? `${name} (leader)` : name)).join();
+    const names = minority.map(({ name, isLeader: leads }) => (leads ? `${name} (leader)` : name)).join();
     const where = isTotal || fault === "message loss" ? "" : ` of ${names}`;
     world.trace(`${fault}${where} for ${ms} ms; brokers notice a partition after ${noticedAfterMs} ms`);
     if (!isTotal && randomChance(prng, 0.4)) {
       world.trace("burst");
       randomPick(prng, this.#applications).burst(randomPick(prng, [300, 300, 2500]), 30);
-      await world.pass(randomInteger(prng, 0, 30));
+      await world.advance(randomInteger(prng, 0, 30));
     }
     const endsAt = world.now + ms;
     let end = (): void => undefined;
@@ -189,7 +189,7 @@ class ClientRun {
     if (isTotal) await this.#expectFewRequests(ms);
     else await this.#expectWrites(isCutOff);
     const written = this.#applications.map(({ lastPut }) => lastPut.revision);
-    await world.pass(endsAt - world.now);
+    await world.advance(endsAt - world.now);
     if (fault === "partition" || fault === "crash")
       for (const [index, { name, events }] of this.#applications.entries())
         check(events.at(-1)!.revision >= written[index]!, `the watch of ${name} has not moved along`);
@@ -199,7 +199,7 @@ class ClientRun {
 
   #pickMinority(): Machine[] {
     const { machines, prng } = this.world;
-    const leader = machines.findIndex(({ leads }) => leads);
+    const leader = machines.findIndex(({ isLeader: leads }) => leads);
     const size = randomInteger(prng, 1, (machines.length - 1) / 2);
     const first = leader + (randomChance(prng, 0.6) ? 0 : 1);
     return Array.from({ length: size }, (_, offset) => machines.at((first + offset) % machines.length)!);
@@ -209,7 +209,7 @@ class ClientRun {
   async #expectWrites(isCutOff: (machine: Machine) => boolean): Promise<void> {
     const { world } = this;
     const since = world.now;
-    const serves = (machine: Machine): boolean => machine.leads && !isCutOff(machine);
+    const serves = (machine: Machine): boolean => machine.isLeader && !isCutOff(machine);
     check(await world.until(() => world.machines.some(serves), 10_000), "no leader is elected");
     world.trace("the majority has a leader");
     const late = (): Application[] => this.#applications.filter(({ lastPut }) => lastPut.calledAt <= since);
@@ -226,18 +226,18 @@ class ClientRun {
   /** One client has many calls waiting, so that a repetition of each would exceed the limit. */
   async #expectFewRequests(ms: number): Promise<void> {
     const { world } = this;
-    for (const application of this.#applications) application.resetFurtherRequests();
+    for (const application of this.#applications) application.resetExtraRequests();
     const busy = randomPick(world.prng, this.#applications);
     busy.burst(STALLED_CALLS, STALLED_CALLS);
-    await world.pass(ms - 1000);
+    await world.advance(ms - 1000);
     busy.burst(STALLED_CALLS, 0); // by now, its gateway may know that it has no leader
-    await world.pass(1000);
+    await world.advance(1000);
     world.trace(
-      `further requests and probes: ${this.#applications.map((application) => `${application.furtherRequests}+${application.probes}`).join()}`,
+      `further requests and probes: ${this.#applications.map((application) => `${application.extraRequests}+${application.probes}`).join()}`,
     );
     // A gateway gives up on a read after its own timeout, and the client then repeats it.
     const allowed = (EXTRA_REQUESTS_MAX * ms) / 1000 + Math.floor(ms / GATEWAY_TIMEOUT_MS) * STALLED_CALLS;
-    for (const { name, furtherRequests, probes } of this.#applications) {
+    for (const { name, extraRequests: furtherRequests, probes } of this.#applications) {
       check(furtherRequests <= allowed, `${name} sends too many requests`);
       check(probes <= (PROBES_MAX * ms) / 1000, `${name} sends too many probes`);
     }

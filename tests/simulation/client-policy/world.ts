@@ -29,9 +29,9 @@ export class World {
   readonly cluster: SmallCluster;
   readonly machines: readonly Machine[];
   /** True if each service is a process of its own. A broker then gives a request to any member of a queue group. */
-  readonly isApart: boolean;
+  readonly hasSeparateServices: boolean;
   /** The trace of all that has happened, for the report of a failure. */
-  readonly story: string[] = [];
+  readonly traceLines: string[] = [];
   readonly #connections: Connection[] = [];
   #sideOf: (machine: Machine) => unknown = () => 0;
   /** Until the brokers notice a partition, they send messages into it. */
@@ -41,7 +41,7 @@ export class World {
 
   constructor(seed: number) {
     this.prng = seededPrng(seed * 0x1_0000 + 1);
-    this.isApart = seed % 2 === 1;
+    this.hasSeparateServices = seed % 2 === 1;
     const incoming = [11n, 12n, 13n, 14n, 15n].slice(0, randomPick(this.prng, [3, 5])) as MemberId[];
     const configuration = { incoming, outgoing: [], learners: [] };
     const sizes = { cacheBytesMax: 1_000_000, snapshotChunkBytes: 100_000, state: {} };
@@ -55,7 +55,7 @@ export class World {
   }
 
   trace(text: string): void {
-    this.story.push(`${(this.now / 1000).toFixed(2)} ${text}`);
+    this.traceLines.push(`${(this.now / 1000).toFixed(2)} ${text}`);
   }
 
   /** Returns all changes of the store. */
@@ -80,7 +80,7 @@ export class World {
     return isReached();
   }
 
-  async pass(ms: number): Promise<void> {
+  async advance(ms: number): Promise<void> {
     await this.until(() => false, ms);
   }
 
@@ -159,7 +159,7 @@ export class World {
 
   /** A gateway takes the calls of its own broker's clients if it can. Otherwise any member of the queue group gets them. */
   #route(home: Machine, subject: string): string {
-    const isServedLocally = !this.isApart && home.endpointOf(subject)?.takesOwnClients?.() === true;
+    const isServedLocally = !this.hasSeparateServices && home.endpointOf(subject)?.takesOwnClients?.() === true;
     if (isServedLocally) return `${home.name}.${subject}`;
     const group = this.machines.filter((machine) => machine.endpointOf(subject) && !this.#isHidden(home, machine));
     return group.length === 0 ? subject : `${randomPick(this.prng, group).name}.${subject}`;

@@ -5,8 +5,8 @@ interface Write {
   readonly key: string;
   readonly name: string;
   /** The step at which the put was called. Calls and their ends share one counter, because many happen at the same time. */
-  readonly called: number;
-  ended: number;
+  readonly calledStep: number;
+  endedStep: number;
   outcome: "pending" | "ok" | "definite" | "unknown";
 }
 
@@ -21,11 +21,11 @@ export class WriteLedger {
 
   /** Records a put that has just been called, and later its outcome. */
   record<T>(key: string, name: string, put: Promise<T>): Promise<T> {
-    const write: Write = { key, name, called: ++this.#steps, ended: Infinity, outcome: "pending" };
+    const write: Write = { key, name, calledStep: ++this.#steps, endedStep: Infinity, outcome: "pending" };
     this.#writes.push(write);
     const end = (outcome: Write["outcome"]): void => {
       write.outcome = outcome;
-      write.ended = ++this.#steps;
+      write.endedStep = ++this.#steps;
     };
     put.then(
       () => end("ok"),
@@ -47,7 +47,7 @@ export class WriteLedger {
       if (revision === undefined) continue;
       const overwritten =
         write.outcome === "unknown" &&
-        acknowledged.find((later) => later.called > write.ended && revisionOf(later)! < revision);
+        acknowledged.find((later) => later.calledStep > write.endedStep && revisionOf(later)! < revision);
       if (overwritten) throw new HistoryViolation(`the failed ${write.name} takes effect after ${overwritten.name}`);
       const earlier = lastOfKey.get(write.key);
       if (earlier !== undefined && revisionOf(earlier)! > revision)

@@ -54,29 +54,29 @@ describe.each(Object.entries(PAUSES))("after a pause of %s", (_hop, pause) => {
     async (seed) => {
       const world = new World(seed);
       const { machines } = world;
-      await world.until(() => machines.some(({ leads }) => leads), 10_000);
-      await world.pass(500);
+      await world.until(() => machines.some(({ isLeader: leads }) => leads), 10_000);
+      await world.advance(500);
       const history = new HistoryRecorder(() => world.now);
       const applications = machines.map((first, index) => new Application(`c${index + 1}`, first, world, history));
       let round = 0;
       const write = async (ms: number): Promise<void> => {
-        for (const end = world.now + ms; world.now < end; await world.pass(100))
+        for (const end = world.now + ms; world.now < end; await world.advance(100))
           for (const application of applications) writeKey(application, world, (round += 1));
       };
 
       await write(1000);
-      const followers = machines.filter(({ leads }) => !leads);
+      const followers = machines.filter(({ isLeader: leads }) => !leads);
       const busiest = followers.toSorted((machine, other) => other.proposedWrites - machine.proposedWrites)[0]!;
       pause(
         world,
-        machines.find(({ leads }) => leads)!,
+        machines.find(({ isLeader: leads }) => leads)!,
         busiest,
       );
       await write(PAUSE_MS - 500);
       // The clients are idle, so a new leader learns nothing of the writes that they have given up.
-      await world.pass(3 * PAUSE_MS);
+      await world.advance(3 * PAUSE_MS);
       await write(500);
-      await world.pass(2000);
+      await world.advance(2000);
 
       const log = world.log();
       for (const { writes } of applications) writes.check(log);

@@ -39,7 +39,7 @@ export class Clients {
   }
 
   /** Lets the client of every cluster write from now on. */
-  moveAll(): void {
+  startAllWriters(): void {
     for (const client of this.#clients.values()) client.writesFrom = 0;
   }
 

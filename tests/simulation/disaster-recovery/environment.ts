@@ -29,7 +29,7 @@ export class Environment {
   /** True if machines return while the prompt of `quorate recover` is open. */
   readonly hasSlowOperator: boolean;
   /** The trace of all that has happened, for the report of a failure. */
-  readonly story: string[] = [];
+  readonly traceLines: string[] = [];
   #failure: Error | undefined;
 
   constructor(seed: number) {
@@ -63,7 +63,7 @@ export class Environment {
 
   trace(text: string, details?: object): void {
     const line = `${(this.time.now() / 1000).toFixed(2)} ${text}`;
-    this.story.push(details === undefined ? line : `${line} ${jsonWithIds(details).replace(/\s+/g, "")}`);
+    this.traceLines.push(details === undefined ? line : `${line} ${jsonWithIds(details).replace(/\s+/g, "")}`);
   }
 
   createLogger(name: string): Logger {
@@ -75,7 +75,7 @@ export class Environment {
     if (!(error instanceof Crashed)) this.#failure ??= error as Error;
   }
 
-  async pass(durationMs: number): Promise<void> {
+  async advance(durationMs: number): Promise<void> {
     await this.until(() => false, durationMs);
   }
 

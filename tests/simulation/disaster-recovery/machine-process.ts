@@ -7,22 +7,22 @@ import {
   type RandomIds,
   type DiskState,
   type MemberRecord,
-  type Question,
+  type HostQuery,
   type Wait,
 } from "@quorate/lifecycle";
-import { awaitedRecovery, recoveryConfirmedAt, precedesRecovery, type Lineage } from "@quorate/lineage";
+import { missingRecoveryEntry, recoveryConfirmedAt, precedesRecovery, type Lineage } from "@quorate/lineage";
 import type { EntryId, LogIndex } from "@quorate/raft";
 import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-link";
 import { listMembers } from "../../../services/raft-node/src/answers/results";
 import type { PeerAccess } from "../../../services/raft-node/src/healing/ask-leader";
 import { withLogTime } from "../../../services/raft-node/src/lifecycle/log-times";
 import { LOG_START, summarizeOwnData } from "../../../services/raft-node/src/lifecycle/measure-data";
-import { decidedOptions } from "../../../services/raft-node/src/lifecycle/node-flags";
+import { resolveNodeOptions } from "../../../services/raft-node/src/lifecycle/node-flags";
 import { NodeHost } from "../../../services/raft-node/src/lifecycle/node-host";
 import { RivalClusterMonitor } from "../../../services/raft-node/src/lifecycle/rival-cluster-monitor";
 import { runLifecycle } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
 import { lastLogPosition } from "../../../services/raft-node/src/log/log-end";
-import type { GivenNodeOptions, NodeOptions } from "../../../services/raft-node/src/options";
+import type { ParsedNodeOptions, NodeOptions } from "../../../services/raft-node/src/options";
 import type { RaftNode } from "../../../services/raft-node/src/raft-node";
 import { Timeline } from "../../../services/raft-node/src/timeline/timeline";
 import { TimelineStore } from "../../../services/raft-node/src/timeline/timeline-store";
@@ -38,12 +38,12 @@ import { Volume } from "./volume";
 interface Machine {
   readonly name: string;
   readonly world: Environment;
-  readonly options: GivenNodeOptions;
+  readonly options: ParsedNodeOptions;
   readonly process: MachineProcess | undefined;
   readonly node: RaftNode | undefined;
   volume: Volume;
   restart(): void;
-  stepped(what: string, details?: object): void;
+  afterStep(what: string, details?: object): void;
   continueLog(afterStep: (what: string) => void): Promise<void>;
   createMember(options: NodeOptions): SimulatedMember;
 }
@@ -66,7 +66,7 @@ export class MachineProcess extends NodeHost {
     const { world, name } = machine;
     const logger = world.createLogger(name);
     const run = await runLifecycle(this, { clock, logger });
-    const options = decidedOptions(this.options, run);
+    const options = resolveNodeOptions(this.options, run);
     const { volume } = machine;
     const { lineage } = run;
     const isNew = run.data === "create";
@@ -91,12 +91,12 @@ export class MachineProcess extends NodeHost {
         writes: () => {
           const applied = machine.node?.membership ?? membership;
           return {
-            after: this.timeline?.newestWrite.earliest ?? 0,
+            writtenAfter: this.timeline?.newestWrite.earliest ?? 0,
             isUnused: applied.isUnused === true || precedesRecovery(lineage, applied),
-            lacks: (entry) => machine.node?.lacks(entry) ?? true,
+            lacksEntry: (entry) => machine.node?.lacks(entry) ?? true,
           };
         },
-        release: () => machine.node?.release(),
+        release: () => machine.node?.unfence(),
         mayBeReplaced: () =>
           machine.node!.hasStandbys && machine.node!.raftStatus.peers.some(({ active }) => !active),
         restart: () => machine.restart(),
@@ -106,7 +106,7 @@ export class MachineProcess extends NodeHost {
     const isFirstStart = precedesRecovery(lineage, membership);
     if (!isNew && !isFirstStart) await monitor.checkVoters();
     const isFresh = isFirstStart && world.now - recoveryConfirmedAt(lineage) < 60_000;
-    const awaitsRecovery = awaitedRecovery(lineage, volume.member!.disks.log.end) !== undefined;
+    const awaitsRecovery = missingRecoveryEntry(lineage, volume.member!.disks.log.end) !== undefined;
     if (!isNew && !isFresh && !awaitsRecovery) await monitor.awaitPredecessor();
     if (machine.process !== this) return;
     world.trace(`${name} runs`, lineage);
@@ -143,7 +143,7 @@ export class MachineProcess extends NodeHost {
       dependencies: {
         ...{ timeline, wallClock, isFenced: monitor!.isFenced, surroundings: () => monitor!.surroundings },
         repairUntil:
-          (awaitedRecovery(lineage, lastLogPosition(log.start).at) as EntryId | undefined) ?? decision.promised?.at,
+          (missingRecoveryEntry(lineage, lastLogPosition(log.start).at) as EntryId | undefined) ?? decision.repairTarget?.at,
         failover: {
           randomClusterId: () => world.randomId(),
           record: () => this.record(),
@@ -169,7 +169,7 @@ export class MachineProcess extends NodeHost {
     const { record, recoveryIntent: order, anchor, hasQuarantined } = this.machine.volume;
     return {
       ...{
-        path: this.givenDir,
+        path: this.dataDirOption,
         record,
         anchor,
         hasQuarantined,
@@ -184,7 +184,7 @@ export class MachineProcess extends NodeHost {
     return { directoryId: `d${id}`, memberId: id, clusterId: { renamed: id, separated: id } };
   }
 
-  override query(question: Question): Promise<Partial<QueryResponses>> {
+  override query(question: HostQuery): Promise<Partial<QueryResponses>> {
     const { volume, world } = this.machine;
     if (question.about === "log") {
       const { identity, last } = volume.copy();
@@ -200,7 +200,7 @@ export class MachineProcess extends NodeHost {
 
   override quarantine(): Promise<undefined> {
     this.machine.volume = new Volume(true);
-    this.machine.stepped("sets its data aside");
+    this.machine.afterStep("sets its data aside");
     return Promise.resolve(undefined);
   }
 
@@ -213,10 +213,10 @@ export class MachineProcess extends NodeHost {
   }
 
   protected override finishInPlaceRecovery(): Promise<void> {
-    return this.machine.continueLog((what) => this.machine.stepped(what));
+    return this.machine.continueLog((what) => this.machine.afterStep(what));
   }
 
-  protected override async store(record: MemberRecord): Promise<void> {
+  protected override async storeRecord(record: MemberRecord): Promise<void> {
     // A write takes time, and a process that has crashed meanwhile writes nothing.
     await pause(1, this.clock);
     const { machine } = this;
@@ -224,13 +224,13 @@ export class MachineProcess extends NodeHost {
       ([key, value]) => value !== Reflect.get(this.record(), key),
     );
     machine.volume.record = record;
-    machine.stepped("writes", Object.fromEntries(changes));
+    machine.afterStep("writes", Object.fromEntries(changes));
   }
 
   #connect(clusterIdentity: Lineage | undefined): PeerAccess {
     const { clock } = this;
     const { world, name } = this.machine;
-    const transport = clock.over(world.network.connect(name, withinCluster({ clusterIdentity }, true)));
+    const transport = clock.wrapTransport(world.network.connect(name, withinCluster({ clusterIdentity }, true)));
     return { transport, subjects: world.subjects, clock };
   }
 }

@@ -1,11 +1,11 @@
 import { randomInteger } from "@quorate/base";
 import type { Configuration, MemberId } from "@quorate/raft";
 import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-link";
-import { continueLog } from "../../../services/raft-node/src/lifecycle/recover-in-place";
+import { applyRecoveryIntent } from "../../../services/raft-node/src/lifecycle/recover-in-place";
 import { lastLogPosition } from "../../../services/raft-node/src/log/log-end";
 import {
   parseNodeOptions,
-  type GivenNodeOptions,
+  type ParsedNodeOptions,
   type NodeOptions,
 } from "../../../services/raft-node/src/options";
 import type { RaftNode } from "../../../services/raft-node/src/raft-node";
@@ -21,7 +21,7 @@ const TOKEN_KEY = "ab".repeat(32);
 
 /** A machine with a raft-node on shared brokers. The first letter of its name is its site: "n" has the voters, and "s" the standbys. */
 export class Machine {
-  readonly options: GivenNodeOptions;
+  readonly options: ParsedNodeOptions;
   volume = new Volume();
   process: MachineProcess | undefined;
   /** The process crashes after this many more changes of its directory. */
@@ -79,7 +79,7 @@ export class Machine {
   }
 
   /** Called after each durable change. @throws {Crashed} */
-  stepped(what: string, details?: object): void {
+  afterStep(what: string, details?: object): void {
     this.world.trace(`${this.name} ${what}`, details);
     this.stepsLeft -= 1;
     if (this.stepsLeft !== 0) return;
@@ -97,7 +97,7 @@ export class Machine {
     const member = volume.member!;
     const log = member.disks.openLog(undefined);
     try {
-      const outcome = await continueLog(
+      const outcome = await applyRecoveryIntent(
         log,
         {
           read: () => volume.record,
@@ -152,7 +152,7 @@ export class Machine {
         quota: { quotaBytes: Infinity, alarmClearing: "auto" },
         background: { stepWork: 10_000, stepPauseMs: 10 },
         placement: { site, isStandby, leaderPriority: 1 },
-        ...(autoHeal && { healing: { spareAfterMs: 600_000, perHourMax: 100 } }),
+        ...(autoHeal && { healing: { spareAfterMs: 600_000, replacementsPerHourMax: 100 } }),
         directLink: () => withinCluster({ clusterIdentity: this.process!.lineage }, true),
         wire: (...args) => this.process!.wire(...args),
       },

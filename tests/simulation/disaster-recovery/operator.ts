@@ -5,7 +5,7 @@ import {
   lossLines,
   planRecovery,
   type RecoveryIntent,
-  type Plan,
+  type RecoveryPlan,
   type RecoveryInput,
   type RecoveryDirectory,
   type RecoveryRefusal,
@@ -33,21 +33,21 @@ const NO_WITNESS = { objects: [], notes: [] };
 /** The moments of `quorate recover` at which accidents strike. */
 interface CommandEvents {
   /** Runs while the prompt is open. */
-  readonly prompted?: () => Promise<void>;
+  readonly whilePrompting?: () => Promise<void>;
   /** Called right before the recovery intent is stored. */
-  readonly ordering?: () => void;
+  readonly beforeStoringIntent?: () => void;
 }
 
 type Position = Pick<AcknowledgedWrite, "clusterId" | "revision">;
 
 /** A plan that the operator has confirmed. */
 interface ConfirmedPlan {
-  readonly shown: string;
+  readonly shownText: string;
   readonly at: number;
   /** The copies that answered during the whole command. Their writes need not be lost. */
-  readonly reached: readonly Position[];
+  readonly reachableCopies: readonly Position[];
   /** For `--keep`: the other side of the split brain, and the clusters whose writes it has taken over, each with the revision at which the kept side forks from it. */
-  readonly given: readonly Position[];
+  readonly abandonedSides: readonly Position[];
 }
 
 /** Runs the commands, and says yes to every plan. */
@@ -61,8 +61,8 @@ export class Operator {
   constructor(private readonly world: World) {}
 
   /** Whether a plan has named the loss of this write. */
-  hasGivenUp({ clusterId, revision, sentAt }: AcknowledgedWrite): boolean {
-    return this.#confirmedPlans.some(({ shown: shownText, at, reached: reachableCopies, given: abandonedSides }) => {
+  hasAcceptedLossOf({ clusterId, revision, sentAt }: AcknowledgedWrite): boolean {
+    return this.#confirmedPlans.some(({ shownText, at, reachableCopies, abandonedSides }) => {
       const isOfRival = abandonedSides.some((side) => side.clusterId === clusterId && side.revision < revision);
       if (isOfRival && sentAt <= at + KEEP_GRACE_MS) return true;
       if (sentAt > at) return false;
@@ -82,10 +82,10 @@ export class Operator {
     const name = `operator at ${origin.name}`;
     const clock = world.newProcess();
     const binding = new ClusterBinding({}, { clock, logger: world.createLogger(name) });
-    const transport = clock.over(network.connect(name, withinCluster(binding, false)));
+    const transport = clock.wrapTransport(network.connect(name, withinCluster(binding, false)));
     const gateway = new SimulatedGateway({ id: 1n, timeoutMs: 7000 }, { time: clock, subjects, transport });
     void binding.watch(transport, subjects);
-    await world.pass(1000);
+    await world.advance(1000);
     const requestFailover = (
       request: quorate.api.v1.SiteRequest.$Properties,
     ): Promise<quorate.api.v1.SiteResponse | undefined> =>
@@ -120,7 +120,7 @@ export class Operator {
       const refusal = await this.#runPlanner(machine, keep, events);
       if (refusal !== undefined) {
         world.trace(`operator is refused: ${refusal.kind}`);
-        const named = world.live.find(
+        const named = world.liveMachines.find(
           ({ name }) => refusal.kind === "copy-elsewhere" && refusal.member === name,
         );
         if (named !== undefined) await this.recover(named, keep, events);
@@ -147,7 +147,7 @@ export class Operator {
     const { world } = this;
     const options = { keep, bumpRevision: Math.floor(world.now) % 2 === 0 ? 1e9 : undefined };
     const revisionAfter = (newest: number): number => revisionAfterFailover(newest, world.now);
-    let progress: Pick<RecoveryInput, "responses" | "confirmed"> = { responses: {} };
+    let progress: Pick<RecoveryInput, "responses" | "confirmedPlan"> = { responses: {} };
     for (;;) {
       const step: RecoveryStep = planRecovery({
         ...progress,
@@ -162,8 +162,8 @@ export class Operator {
         case "end-dry-run":
           return undefined;
         case "ask": {
-          const { about } = step.question;
-          if (about === "laterSurvey") await world.pass(LEADER_LOSS_MS);
+          const { about } = step.query;
+          if (about === "laterSurvey") await world.advance(LEADER_LOSS_MS);
           const isSurvey = about === "survey" || about === "laterSurvey";
           const response = isSurvey
             ? buildSurvey({ inUse: this.#survey(machine), backups: [], quarantined: [] }, keep)
@@ -172,12 +172,12 @@ export class Operator {
           break;
         }
         case "confirm":
-          await events.prompted?.();
-          progress = { responses: {}, confirmed: step.plan };
+          await events.whilePrompting?.();
+          progress = { responses: {}, confirmedPlan: step.plan };
           break;
         case "order": {
           const intent = this.#createIntent(step.plan, machine);
-          events.ordering?.();
+          events.beforeStoringIntent?.();
           machine.volume.recoveryIntent = intent;
           this.#afterStep("stores the order");
           return undefined;
@@ -186,7 +186,7 @@ export class Operator {
     }
   }
 
-  #createIntent(plan: Plan, machine: Machine): RecoveryIntent {
+  #createIntent(plan: RecoveryPlan, machine: Machine): RecoveryIntent {
     const { world } = this;
     if (plan.kind === "keep-side") {
       this.#confirm([], [], this.#abandonedSide(plan.otherSide, plan.lineage));
@@ -229,7 +229,7 @@ export class Operator {
     this.world.trace(
       `operator confirms: ${lines.filter((line) => /lost|LOST|data of|copy of/.test(line)).join(" ")}`,
     );
-    this.#confirmedPlans.push({ shown, at: this.world.now, reached: reachableCopies, given: abandonedSides });
+    this.#confirmedPlans.push({ shownText: shown, at: this.world.now, reachableCopies, abandonedSides });
   }
 
   #abandonedSide({ clusterId }: Ancestor, keptLineage: Lineage): Position[] {

@@ -18,9 +18,9 @@ const LEADER_LOSS_DETECTION_MS = 4000;
 export async function runRecovery(seed: number): Promise<void> {
   const world = new World(seed);
   try {
-    await new RecoveryScenario(world).play();
+    await new RecoveryScenario(world).run();
   } catch (error) {
-    throw new HistoryViolation(`seed ${seed}: ${messageOf(error)}\n${world.story.join("\n")}`, {
+    throw new HistoryViolation(`seed ${seed}: ${messageOf(error)}\n${world.traceLines.join("\n")}`, {
       cause: error,
     });
   }
@@ -40,12 +40,12 @@ class RecoveryScenario {
     this.#failsOver = world.hasSites && randomChance(world.prng, 0.75);
   }
 
-  async play(): Promise<void> {
+  async run(): Promise<void> {
     const { world } = this;
     const { prng, machines } = world;
     for (const machine of machines) machine.start();
     if (!(await world.until(() => this.#isFullyHealthy(), 60_000))) throw new HistoryViolation("no cluster begins");
-    await world.pass(3000);
+    await world.advance(3000);
     await this.#loseQuorum();
     const before = this.#clients.writes.filter(({ sentAt }) => sentAt < world.now - LEADER_LOSS_DETECTION_MS);
     for (let faults = randomInteger(prng, 0, 2); faults > 0; faults -= 1) await this.#runCommandWithFault();
@@ -54,7 +54,7 @@ class RecoveryScenario {
       await this.#repeatCommand();
       await this.#expectWritesPreserved(this.#anySurvivor(), before);
     }
-    await world.pass(randomPick(prng, [0, 2000, 8000]));
+    await world.advance(randomPick(prng, [0, 2000, 8000]));
     await this.#returnLostMachines();
     await this.#settle();
     await this.#checkHistory();
@@ -68,11 +68,11 @@ class RecoveryScenario {
     this.#survivors = world.hasSites && randomChance(prng, 0.5) ? standbys : [...standbys, voter];
     // The copies differ: some survivors miss the last writes.
     world.partition(randomPick(prng, [[], [randomPick(prng, this.#survivors)], standbys, standbys]));
-    await world.pass(randomInteger(prng, 500, 3000));
+    await world.advance(randomInteger(prng, 500, 3000));
     world.partition(this.#survivors);
     if (randomChance(prng, 0.6))
       for (const machine of machines) if (!this.#survivors.includes(machine)) machine.crash();
-    await world.pass(LEADER_LOSS_DETECTION_MS);
+    await world.advance(LEADER_LOSS_DETECTION_MS);
   }
 
   /** Crashes the command, its source or another survivor after a random step. The source may be lost for good. */
@@ -101,11 +101,11 @@ class RecoveryScenario {
       }, 4000);
       source?.crash();
     }
-    await world.pass(4000);
+    await world.advance(4000);
     operator.stepsLeft = Infinity;
     for (const machine of world.machines) machine.stepsLeft = Infinity;
     if (source === undefined || source.process !== undefined || !world.hasSites) return;
-    if (world.live.length === world.machines.length && randomChance(prng, 0.5)) {
+    if (world.liveMachines.length === world.machines.length && randomChance(prng, 0.5)) {
       source.isLost = true;
       world.trace(`${source.name} is lost for good`);
     }
@@ -117,7 +117,7 @@ class RecoveryScenario {
   async #repeatCommand(): Promise<void> {
     const { world } = this;
     for (const machine of this.#survivors) machine.start();
-    await world.pass(3000);
+    await world.advance(3000);
     for (let tries = 0; !this.#serves(this.#survivors); tries += 1) {
       if (tries === TRIES) throw new HistoryViolation("the repeated command is a dead end");
       await this.#command(() => undefined);
@@ -129,7 +129,7 @@ class RecoveryScenario {
     const machine = this.#anySurvivor();
     return this.#failsOver
       ? this.#operator.failOver(machine, beforeIntent)
-      : this.#operator.recover(machine, false, { prompted: () => this.#whilePromptIsOpen(), ordering: beforeIntent });
+      : this.#operator.recover(machine, false, { whilePrompting: () => this.#whilePromptIsOpen(), beforeStoringIntent: beforeIntent });
   }
 
   /** Survivors that had crashed return, and perhaps with more than the chosen copy. Or another operator recovers the cluster. */
@@ -138,13 +138,13 @@ class RecoveryScenario {
     if (!world.hasSlowOperator) return;
     if (randomChance(world.prng, 0.7)) for (const machine of this.#survivors) machine.start();
     else await this.#operator.recover(this.#anySurvivor(), false);
-    await world.pass(randomInteger(world.prng, 0, 6000));
+    await world.advance(randomInteger(world.prng, 0, 6000));
   }
 
   /** The lost machines return, and may serve on before they meet the survivors. */
   async #returnLostMachines(): Promise<void> {
     const { world } = this;
-    const { prng, live } = world;
+    const { prng, liveMachines: live } = world;
     const others = live.filter((machine) => !this.#survivors.includes(machine));
     const behavior = randomPick(prng, ["meet", "meet", "serve on", "serve on", "recover too"] as const);
     if (behavior === "serve on") {
@@ -160,17 +160,17 @@ class RecoveryScenario {
       await this.#operator.recover(chosen, false);
       chosen.start();
     }
-    if (behavior !== "meet") await world.pass(randomInteger(prng, 2000, 10_000));
+    if (behavior !== "meet") await world.advance(randomInteger(prng, 2000, 10_000));
     world.partition([]);
     if (randomChance(prng, 0.5)) randomPick(prng, live).stepsLeft = randomInteger(prng, 1, 6);
     for (const machine of live) world.time.setTimer(randomInteger(prng, 0, 3000), () => machine.start());
-    await world.pass(6000);
+    await world.advance(6000);
   }
 
   /** The operator starts all that is down, keeps a random side of a split brain, and recovers a cluster without a leader. */
   async #settle(): Promise<void> {
     const { world } = this;
-    const { prng, live } = world;
+    const { prng, liveMachines: live } = world;
     for (let tries = 0; ; tries += 1) {
       for (const machine of live) {
         machine.stepsLeft = Infinity;
@@ -192,19 +192,19 @@ class RecoveryScenario {
   async #becomesHealthy(): Promise<boolean> {
     const { world } = this;
     if (!(await world.until(() => this.#isFullyHealthy(), 30_000))) return false;
-    this.#clients.moveAll();
+    this.#clients.startAllWriters();
     return !(await world.until(() => !this.#isFullyHealthy(), 3000));
   }
 
   async #checkHistory(): Promise<void> {
-    const { clusterId } = this.world.live[0]!.node!.status();
+    const { clusterId } = this.world.liveMachines[0]!.node!.status();
     const writes = [...this.#clients.writes];
-    const revision = await this.#expectWritesPreserved(this.world.live[0]!, writes);
+    const revision = await this.#expectWritesPreserved(this.world.liveMachines[0]!, writes);
     const own = writes.filter((write) => write.clusterId === clusterId);
     if (own.at(-1)?.key !== writes.at(-1)!.key)
       throw new HistoryViolation("the last cluster takes no writes");
     // A cluster that outlives an unused recovery makes no jump. It can't know that an earlier recovery, which is lost, had clients.
-    const hasOutlived = this.world.live.some(({ volume }) => volume.record.lineage?.outlived !== undefined);
+    const hasOutlived = this.world.liveMachines.some(({ volume }) => volume.record.lineage?.outlived !== undefined);
     const highestSeen = maxOf((hasOutlived ? own : writes).map((write) => write.revision));
     if (revision < highestSeen) throw new HistoryViolation(`the revision goes back from ${highestSeen} to ${revision}`);
   }
@@ -212,7 +212,7 @@ class RecoveryScenario {
   /** Checks that the cluster of this machine has all writes that the operator has not given up. @returns Its revision. */
   async #expectWritesPreserved({ node }: Machine, writes: readonly AcknowledgedWrite[]): Promise<number> {
     const { keys, revision } = await this.#clients.read(node!.status().clusterId);
-    const lost = writes.filter((write) => !keys.has(write.key) && !this.#operator.hasGivenUp(write));
+    const lost = writes.filter((write) => !keys.has(write.key) && !this.#operator.hasAcceptedLossOf(write));
     if (lost.length > 0)
       throw new HistoryViolation(
         `${lost.length} acknowledged writes are lost unasked, first ${lost[0]!.key} at revision ${lost[0]!.revision}`,
@@ -236,7 +236,7 @@ class RecoveryScenario {
 
   /** Whether all live machines serve as one cluster. If no machine is lost, it must also have three voters again. */
   #isFullyHealthy(): boolean {
-    const { live, machines } = this.world;
+    const { liveMachines: live, machines } = this.world;
     if (!this.#serves(live)) return false;
     const { incoming, outgoing } = live[0]!.node!.membership.configuration;
     return outgoing.length === 0 && (incoming.length === 3 || live.length < machines.length);
@@ -255,6 +255,6 @@ class RecoveryScenario {
       );
       return `${name} is in ${hexId(clusterId)} (${listed.join(", ")}) ${healing}`;
     };
-    return this.world.live.map(describe).join("; ");
+    return this.world.liveMachines.map(describe).join("; ");
   }
 }

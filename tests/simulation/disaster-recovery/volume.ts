@@ -20,7 +20,7 @@ export class Volume {
   constructor(readonly hasQuarantined = false) {}
 
   get anchor(): { readonly clusterId: bigint; readonly memberId: bigint } | undefined {
-    return this.member?.disks.openAnchor().found;
+    return this.member?.disks.openAnchor().recordAtOpen;
   }
 
   /** Returns the state as the next start finds it. */

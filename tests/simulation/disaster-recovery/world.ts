@@ -11,7 +11,7 @@ export class World extends Environment {
   ].map((name) => new Machine(name, this));
   #isolated: readonly Machine[] = [];
 
-  get live(): Machine[] {
+  get liveMachines(): Machine[] {
     return this.machines.filter(({ isLost }) => !isLost);
   }
 

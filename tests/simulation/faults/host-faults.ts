@@ -1,8 +1,8 @@
-import { findVictim, type Begin } from "./world";
+import { findVictim, type FaultInjector } from "./world";
 
 // Faults of disks and clocks.
 
-export const syncError: Begin<"sync-error"> = (world, { victim, disk, reaches }) => {
+export const syncError: FaultInjector<"sync-error"> = (world, { victim, disk, reaches }) => {
   const member = findVictim(world, victim);
   if (member?.running !== true) return undefined;
   member.disks.failWrites(disk, reaches);
@@ -12,7 +12,7 @@ export const syncError: Begin<"sync-error"> = (world, { victim, disk, reaches })
   };
 };
 
-export const diskFull: Begin<"disk-full"> = (world, { victim }) => {
+export const diskFull: FaultInjector<"disk-full"> = (world, { victim }) => {
   const member = findVictim(world, victim);
   if (member?.running !== true) return undefined;
   member.disks.fill();
@@ -29,20 +29,20 @@ export const diskFull: Begin<"disk-full"> = (world, { victim }) => {
   };
 };
 
-export const slowSync: Begin<"slow-sync"> = (world, { victim, disk }) => {
+export const slowSync: FaultInjector<"slow-sync"> = (world, { victim, disk }) => {
   const member = findVictim(world, victim);
   if (member === undefined) return undefined;
   member.hang(disk);
   return () => member.unhang(disk);
 };
 
-export const clockRate: Begin<"clock-rate"> = (world, { victim, percent }) => {
+export const clockRate: FaultInjector<"clock-rate"> = (world, { victim, percent }) => {
   const clock = findVictim(world, victim)?.clock;
   clock?.setRate(percent / 100);
   return clock && (() => clock.setRate(1));
 };
 
-export const clockStall: Begin<"clock-stall"> = (world, { victim }) => {
+export const clockStall: FaultInjector<"clock-stall"> = (world, { victim }) => {
   const clock = findVictim(world, victim)?.clock;
   clock?.stall();
   return clock && (() => clock.unstall());

@@ -1,5 +1,5 @@
 import type { SimulatedMember } from "../simulated-member";
-import { chosen, DONE, findVictim, type Begin, type End, type World } from "./world";
+import { pickSubset, NOTHING_TO_END, findVictim, type FaultInjector, type EndFault, type World } from "./world";
 
 const VOTERS_MIN = 3;
 
@@ -8,7 +8,7 @@ const VOTERS_MIN = 3;
  *
  * With a witness two voters are enough, but not while a half serves alone. And a removal that is in a log may still be committed, which leaves the other voters without a witness key.
  */
-export function mayLose({ members, configuration, reliesOnWitness, isProtected }: World): boolean {
+export function mayLoseData({ members, configuration, reliesOnWitness, isProtected }: World): boolean {
   const { incomingObject, outgoingObject } = configuration();
   const hasWitnessKey = (incomingObject ?? outgoingObject) !== undefined;
   if (hasWitnessKey && !isProtected()) return false;
@@ -21,37 +21,37 @@ export function mayLose({ members, configuration, reliesOnWitness, isProtected }
   );
 }
 
-export function startLater(members: readonly SimulatedMember[]): End {
+export function startLater(members: readonly SimulatedMember[]): EndFault {
   return () => members.forEach((member) => member.running || member.start());
 }
 
-export const crash: Begin<"crash"> = (world, { victim, powerLoss, loses, pick }) => {
+export const crash: FaultInjector<"crash"> = (world, { victim, powerLoss, loses, pick }) => {
   const member = findVictim(world, victim);
   if (member?.running !== true) return undefined;
-  const isLossy = loses !== "nothing" && (loses === "anchor-slot" || mayLose(world));
+  const isLossy = loses !== "nothing" && (loses === "anchor-slot" || mayLoseData(world));
   member.crash(powerLoss, isLossy && loses === "state");
   if (isLossy && loses === "log") member.loseLog(pick);
   if (isLossy && loses === "anchor-slot") member.disks.loseAnchorSlot(pick % 2);
   return startLater([member]);
 };
 
-export const crashAll: Begin<"crash-all"> = ({ members }, { powerLoss }) => {
+export const crashAll: FaultInjector<"crash-all"> = ({ members }, { powerLoss }) => {
   const down = members.filter(({ running }) => running);
   for (const member of down) member.crash(powerLoss);
   return down.length === 0 ? undefined : startLater(down);
 };
 
-export const crashAt: Begin<"crash-at"> = (world, { victim, boundary, skip, powerLoss }) => {
+export const crashAt: FaultInjector<"crash-at"> = (world, { victim, boundary, skip, powerLoss }) => {
   const member = findVictim(world, victim);
   if (member?.running !== true) return undefined;
-  member.crashPoint.set(boundary, skip, powerLoss);
+  member.crashPoint.arm(boundary, skip, powerLoss);
   return () => {
     member.crashPoint.disarm();
     startLater([member])();
   };
 };
 
-export const restartStorm: Begin<"restart-storm"> = (world, { victim, everyMs, atMs, forMs }) => {
+export const restartStorm: FaultInjector<"restart-storm"> = (world, { victim, everyMs, atMs, forMs }) => {
   const member = findVictim(world, victim);
   if (member?.running !== true) return undefined;
   let isOver = false;
@@ -68,27 +68,27 @@ export const restartStorm: Begin<"restart-storm"> = (world, { victim, everyMs, a
   };
 };
 
-export const pause: Begin<"pause"> = (world, { victim }) => {
+export const pause: FaultInjector<"pause"> = (world, { victim }) => {
   const member = findVictim(world, victim);
   if (member?.running !== true) return undefined;
   member.pause();
   return () => member.resume();
 };
 
-export const foreignCluster: Begin<"foreign-cluster"> = (world, { pick }) => {
+export const foreignCluster: FaultInjector<"foreign-cluster"> = (world, { pick }) => {
   const processes = world.foreignCluster(pick);
   processes.start();
   return () => processes.crash();
 };
 
-export const crashWatching: Begin<"crash-watching"> = ({ watching }, { pick }) => {
-  const victims = chosen(watching, pick).filter(({ running }) => running);
+export const crashWatching: FaultInjector<"crash-watching"> = ({ watchServices: watching }, { pick }) => {
+  const victims = pickSubset(watching, pick).filter(({ running }) => running);
   if (victims.length === 0) return undefined;
   for (const process of victims) process.crash();
   return () => victims.forEach((process) => process.running || process.start());
 };
 
-export const roll: Begin<"roll"> = ({ members }, { pick }) => {
-  members[pick % members.length]!.roll();
-  return DONE;
+export const roll: FaultInjector<"roll"> = ({ members }, { pick }) => {
+  members[pick % members.length]!.rollingRestart();
+  return NOTHING_TO_END;
 };

@@ -1,6 +1,6 @@
 import type { SimulatedMember } from "../simulated-member";
 import { between } from "./cuts";
-import { everyone, others, findVictim, type Begin, type End } from "./world";
+import { allParticipants, otherParticipants, findVictim, type FaultInjector, type EndFault } from "./world";
 
 const POLL_INTERVAL_MS = 20;
 /** With `holdsUp`, client requests after this time are delayed. */
@@ -12,14 +12,14 @@ const ARRIVAL_BEFORE_END_MS = 300;
  * Isolates the leader together with all clients. When another member leads, the old leader hears of it and may lead
  * again soon, because the new leader then fails before it gets any request.
  */
-export const returningLeader: Begin<"returning-leader"> = (world, { holdsUp, atMs, forMs }) => {
+export const returningLeader: FaultInjector<"returning-leader"> = (world, { holdsUp, atMs, forMs }) => {
   const { members, cuts, time, network } = world;
   const former = findVictim(world, "leader");
   if (former === undefined) return undefined;
   const otherMembers = members.filter((member) => member !== former).map(({ name }) => name);
-  const callers = everyone(world).filter((name) => name !== former.name && !otherMembers.includes(name));
-  let heal: End | undefined = cuts.cut(between([former.name, ...callers], otherMembers));
-  const replacePartition = (end: End | undefined): void => {
+  const callers = allParticipants(world).filter((name) => name !== former.name && !otherMembers.includes(name));
+  let heal: EndFault | undefined = cuts.cut(between([former.name, ...callers], otherMembers));
+  const replacePartition = (end: EndFault | undefined): void => {
     heal?.();
     heal = end;
   };
@@ -41,7 +41,7 @@ export const returningLeader: Begin<"returning-leader"> = (world, { holdsUp, atM
     });
   once(newLeader, (leader) => {
     replacePartition(cuts.cut(between(callers, otherMembers)));
-    once(follows(leader), () => replacePartition(cuts.cut(between([leader.name], others(world, [leader.name])))));
+    once(follows(leader), () => replacePartition(cuts.cut(between([leader.name], otherParticipants(world, [leader.name])))));
   });
   return () => replacePartition(undefined);
 };

@@ -2,8 +2,8 @@ import type { Timer } from "@quorate/base";
 import type { RareState } from "../marks";
 import type { SimulatedMember } from "../simulated-member";
 import { between } from "./cuts";
-import { crash, mayLose } from "./node-faults";
-import { chosen, DONE, others, findVictim, type Begin, type End, type World } from "./world";
+import { crash, mayLoseData } from "./node-faults";
+import { pickSubset, NOTHING_TO_END, otherParticipants, findVictim, type FaultInjector, type EndFault, type World } from "./world";
 
 const RARE_STATES: readonly (readonly [RareState, (member: SimulatedMember) => boolean])[] = [
   ["a change of the voters was cut while a member was held", ({ isHeld }) => isHeld],
@@ -16,10 +16,10 @@ const RARE_STATES: readonly (readonly [RareState, (member: SimulatedMember) => b
 const POLL_INTERVAL_MS = 5;
 
 /** Puts a member into a rare state, and partitions it in the middle of a change of the voters. Such a change takes milliseconds, so by chance alone it would hardly ever meet both a rare state and a partition. */
-export const upset: Begin<"upset"> = (world, fault) => {
+export const upset: FaultInjector<"upset"> = (world, fault) => {
   const { state, pick } = fault;
   const member = findVictim(world, fault.victim);
-  if (member?.running !== true || !mayLose(world)) return undefined;
+  if (member?.running !== true || !mayLoseData(world)) return undefined;
   if (state === "held") member.failsEntries = true;
   else {
     const loses = state === "log-lost" ? "log" : "state";
@@ -34,7 +34,7 @@ export const upset: Begin<"upset"> = (world, fault) => {
   // A member in repair has no new entry yet, so its partition begins when another member writes the change.
   const writers = state === "held" ? [member] : world.members;
   let changesToSkip = fault.skip;
-  let heal: End = DONE;
+  let heal: EndFault = NOTHING_TO_END;
   const written = (): void => {
     changesToSkip -= 1;
     if (changesToSkip === -1) heal = cutOff(world, member, pick);
@@ -48,8 +48,8 @@ export const upset: Begin<"upset"> = (world, fault) => {
   };
 };
 
-function cutOff(world: World, { name }: SimulatedMember, pick: number): End {
-  for (const [rareState, isIn] of RARE_STATES) if (world.members.some(isIn)) world.rareStates.sometimes(rareState);
-  const side = [name, ...(pick % 2 === 0 ? [] : chosen(others(world, [name]), pick))];
-  return world.cuts.cut(between(side, others(world, side)));
+function cutOff(world: World, { name }: SimulatedMember, pick: number): EndFault {
+  for (const [rareState, isIn] of RARE_STATES) if (world.members.some(isIn)) world.rareStates.record(rareState);
+  const side = [name, ...(pick % 2 === 0 ? [] : pickSubset(otherParticipants(world, [name]), pick))];
+  return world.cuts.cut(between(side, otherParticipants(world, side)));
 }

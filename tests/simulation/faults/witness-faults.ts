@@ -2,25 +2,25 @@ import type { Timer } from "@quorate/base";
 import type { SimulatedMember } from "../simulated-member";
 import { between } from "./cuts";
 import { crashAll, startLater } from "./node-faults";
-import { chosen, DONE, others, findVictim, type Begin, type End, type World } from "./world";
+import { pickSubset, NOTHING_TO_END, otherParticipants, findVictim, type FaultInjector, type EndFault, type World } from "./world";
 
 const HAND_OVER_MS = 2000;
 
-export const storeFault: Begin<"store-fault"> = ({ members, stores }, { fault, pick }) => {
-  const hosts = pick % 3 === 0 ? members : chosen(members, pick);
+export const storeFault: FaultInjector<"store-fault"> = ({ members, stores }, { fault, pick }) => {
+  const hosts = pick % 3 === 0 ? members : pickSubset(members, pick);
   for (const { name } of hosts) stores.faults.set(name, fault);
   return () => hosts.forEach(({ name }) => stores.faults.delete(name));
 };
 
 /** Empties the witness store. Two voters can't survive the loss of both a disk and the witness key, so a seed has only one of these. */
-export const storeEmptied: Begin<"store-emptied"> = ({ stores, reliesOnWitness }) => {
+export const storeEmptied: FaultInjector<"store-emptied"> = ({ stores, reliesOnWitness }) => {
   if (reliesOnWitness) return undefined;
   stores.empty();
-  return DONE;
+  return NOTHING_TO_END;
 };
 
 /** Stops a member gracefully. The others claim the witness first. */
-export const stop: Begin<"stop"> = (world, { victim }) => {
+export const stop: FaultInjector<"stop"> = (world, { victim }) => {
   const member = findVictim(world, victim);
   const node = member?.node;
   if (member === undefined || node === undefined) return undefined;
@@ -36,12 +36,12 @@ export const stop: Begin<"stop"> = (world, { victim }) => {
   };
 };
 
-export const loseHalf: Begin<"lose-half"> = (world, fault) => {
+export const loseHalf: FaultInjector<"lose-half"> = (world, fault) => {
   const { how, pick, address, afterMs } = fault;
-  let heal: End | undefined;
+  let heal: EndFault | undefined;
   const injectLoss = (): void => {
     const half = pickHalf(world, pick);
-    if (afterMs !== undefined) world.rareStates.sometimes("a half was lost in a change");
+    if (afterMs !== undefined) world.rareStates.record("a half was lost in a change");
     if (how === "crash")
       heal = crashAll({ ...world, members: half }, { ...fault, kind: "crash-all", powerLoss: true });
     else heal = cutOff(world, half, how === "cut-with-gateway");
@@ -75,8 +75,8 @@ export function pickHalf(
 }
 
 /** Without a gateway of its own, the half is cut off only from the other members, so that clients reach both halves. */
-function cutOff(world: World, half: readonly SimulatedMember[], hasGateway: boolean): End {
+function cutOff(world: World, half: readonly SimulatedMember[], hasGateway: boolean): EndFault {
   const side = [...half.map(({ name }) => name), ...(hasGateway ? [world.gateways[0]!] : [])];
-  const otherSide = others(world, side).filter((name) => hasGateway || !world.gateways.includes(name));
+  const otherSide = otherParticipants(world, side).filter((name) => hasGateway || !world.gateways.includes(name));
   return world.cuts.cut(between(side, otherSide));
 }

@@ -33,7 +33,7 @@ export interface World {
   readonly isProtected: () => boolean;
   readonly gateways: readonly string[];
   /** Processes that lose no data in a crash: fan-outs and the gateways of watchers. */
-  readonly watching: readonly Crashable[];
+  readonly watchServices: readonly Crashable[];
   readonly operator: SimulatedOperator | undefined;
   /** Creates a majority of a foreign cluster with the same member ids and subjects, not started yet. */
   readonly foreignCluster: (pick: number) => Crashable;
@@ -42,17 +42,17 @@ export interface World {
 }
 
 /** Ends a fault. */
-export type End = () => void;
+export type EndFault = () => void;
 
 /**
  * Injects a fault of kind `K`.
  *
  * @returns The function that ends it, or `undefined` if there was nothing to apply the fault to.
  */
-export type Begin<K extends FaultKind> = (
+export type FaultInjector<K extends FaultKind> = (
   world: World,
   fault: FaultOf<K> & { readonly atMs: number; readonly forMs: number },
-) => End | undefined;
+) => EndFault | undefined;
 
 /** The member that the fault is for. It has been started at least once. */
 export function findVictim({ members }: World, victim: Victim): SimulatedMember | undefined {
@@ -62,20 +62,20 @@ export function findVictim({ members }: World, victim: Victim): SimulatedMember 
 }
 
 /** The names of all participants with their own connection to a broker. */
-export function everyone({ members, gateways, watching }: World): string[] {
+export function allParticipants({ members, gateways, watchServices: watching }: World): string[] {
   return [...members, ...watching].map(({ name }) => name).concat(gateways);
 }
 
-export function others(world: World, names: readonly string[]): string[] {
-  return everyone(world).filter((name) => !names.includes(name));
+export function otherParticipants(world: World, names: readonly string[]): string[] {
+  return allParticipants(world).filter((name) => !names.includes(name));
 }
 
 /** Selects about half of `items`, depending on `bits`. */
-export function chosen<T>(items: readonly T[], bits: number): T[] {
+export function pickSubset<T>(items: readonly T[], bits: number): T[] {
   // Mixes the bits, because the random numbers are small, and similar ones would select the same items.
   const spread = Math.imul(bits + 1, 0x9e3779b1) >>> 0;
   return items.filter((_, index) => ((spread >>> (index % 32)) & 1) === 1);
 }
 
 /** The end function of a fault that leaves nothing to undo. */
-export const DONE: End = () => undefined;
+export const NOTHING_TO_END: EndFault = () => undefined;

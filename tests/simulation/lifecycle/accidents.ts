@@ -1,7 +1,7 @@
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { ACTIVE_RECORD } from "@quorate/lifecycle";
 import { doctor, mayUpdate } from "./commands";
-import { takeBackup, hasCopy, listQuarantined, quarantining } from "./copies";
+import { takeBackup, hasCopy, listQuarantined, withDataQuarantined } from "./copies";
 import { copyDisk, emptyDisk, firstEntry, type Disk } from "./data";
 import {
   addedFlags,
@@ -53,7 +53,7 @@ export class Accidents {
     if (randomChance(prng, 0.3)) this.#restore(world.machines);
   }
 
-  happen(): void {
+  injectNext(): void {
     const { world } = this;
     const kind = this.#followUp ?? randomPick(world.prng, this.#kinds);
     const machine = randomPick(world.prng, this.machines);
@@ -89,7 +89,7 @@ export class Accidents {
     this.#recoveries.end();
     world.network.repair();
     world.interruptsUntil = 0;
-    world.objects.faults.clear();
+    world.witnessStore.faults.clear();
     for (const machine of this.#unmounted.keys()) this.#mount(machine);
     for (const clone of [...this.#clones, ...(this.#staging?.machines ?? [])]) world.lose(clone);
     for (const node of world.nodes) node.isStalled = false;
@@ -123,7 +123,7 @@ export class Accidents {
     rollBack: (machine: Machine) => this.#swap(machine, this.#copyAsRollback(this.#snapshots.get(machine)!)),
     // The images of the machines are from different moments, and not all machines start at once.
     rollBackAll: () => {
-      this.world.termsAhead -= ROLLBACK_TERMS;
+      this.world.termOffset -= ROLLBACK_TERMS;
       for (const machine of this.machines) {
         this.#swap(machine, this.#copyAsRollback(this.#snapshots.get(machine) ?? machine.disk));
         if (randomChance(this.world.prng, 0.3)) machine.end();
@@ -180,14 +180,14 @@ export class Accidents {
     // As the manual says, a raft-node that has run gets `--initial-cluster-state existing`.
     sayExisting: (machine: Machine) => {
       if (this.world.isSeparateNode && machine.node)
-        machine.flags = { ...machine.flags, whenEmpty: this.world.givesIds ? "lost" : "added" };
+        machine.flags = { ...machine.flags, whenEmpty: this.world.hasIdsInFlags ? "lost" : "added" };
     },
     // The operator stops a member that has no leader, loses the leader, and recovers the stopped one.
     panic: (machine: Machine) => {
       const { world } = this;
       const stopped = this.machines.find(({ node }) => node && !node.leader) ?? machine;
       stopped.end();
-      for (const other of this.machines) if (other.node?.leads === true) world.lose(other);
+      for (const other of this.machines) if (other.node?.isLeader === true) world.lose(other);
       world.network.repair();
       this.all.recover(stopped);
     },
@@ -243,7 +243,7 @@ export class Accidents {
         if ((other.disk.stagedRestore ?? other.disk.inPlaceIntent) === undefined) other.start();
     },
     backUp: () => {
-      const leader = this.machines.findLast(({ node }) => node?.leads)?.node;
+      const leader = this.machines.findLast(({ node }) => node?.isLeader)?.node;
       if (leader !== undefined && !this.world.isSeparateNode) this.world.backup = takeBackup(leader);
     },
     // The recovered cluster is backed up and lost.
@@ -280,22 +280,22 @@ export class Accidents {
     this.#unmounted.delete(machine);
     // Two disks have run under one id, which is as bad as one that goes back in time.
     const { origin, memberId } = machine.disk.data ?? {};
-    if (origin !== undefined && memberId === disk.data?.memberId) origin.isSound = false;
+    if (origin !== undefined && memberId === disk.data?.memberId) origin.hasRaftGuarantees = false;
     const restored = disk.etcd?.data;
-    if (restored?.origin!.voters.has(restored.memberId)) restored.origin!.isSound = false;
+    if (restored?.origin!.voters.has(restored.memberId)) restored.origin!.hasRaftGuarantees = false;
     if (machine.node === undefined && machine.disk.etcd === undefined) machine.disk = disk;
     else this.#swap(machine, disk);
   }
 
   #copyAsRollback(disk: Disk): Disk {
-    for (const origin of this.world.origins) origin.isSound = false;
+    for (const origin of this.world.origins) origin.hasRaftGuarantees = false;
     this.world.hasCopiedEmptyDisk ||= disk.data === undefined && disk.record.directoryId !== undefined;
     return copyDisk({ ...disk, stagedRestore: undefined });
   }
 
   #join(contact: Machine, address?: string): void {
     const { world } = this;
-    if (!world.autoHeal || world.givesIds || world.machines.length >= MACHINES_MAX) return;
+    if (!world.autoHeal || world.hasIdsInFlags || world.machines.length >= MACHINES_MAX) return;
     const requestedRole = randomPick(world.prng, ["voter", "voter", "spare"] as const);
     world.addMachine({ mustJoin: true, requestedRole, ...contactFlags(contact) }, address).start();
   }
@@ -319,7 +319,7 @@ export class Accidents {
       this.#unmounted.delete(machine);
       machine.flags = {
         ...machine.flags,
-        ...(world.isSeparateNode && (world.givesIds ? nodeFlags(member.id) : onSharedBrokers(CLUSTER))),
+        ...(world.isSeparateNode && (world.hasIdsInFlags ? nodeFlags(member.id) : onSharedBrokers(CLUSTER))),
         forceNewCluster: false,
       };
       this.#swap(
@@ -331,7 +331,7 @@ export class Accidents {
             }
           : {
               ...emptyDisk(),
-              quarantined: quarantining(machine.disk),
+              quarantined: withDataQuarantined(machine.disk),
               etcd: { member: { ...ids, cluster: CLUSTER, peers }, mark: nonce, data },
             },
       );

@@ -2,8 +2,8 @@ import { randomChance, seededPrng } from "@quorate/base";
 import type { Flags } from "@quorate/lifecycle";
 import type { ClusterIdentity } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
-import { firstEntry, type Data, type Holder, type Origin } from "./data";
-import { WitnessObjects } from "./witness-objects";
+import { firstEntry, type NodeData, type DataCopy, type Origin } from "./data";
+import { ModelledWitnessStore } from "./witness-objects";
 
 /** "sites": the operator also runs standbys, switches and failovers. "witness": all members run with `--witness`. */
 export const TOPOLOGIES = ["plain", "sites", "witness", "both"] as const;
@@ -16,18 +16,18 @@ export const FIRST_SEED_WITHOUT_IDS = 100_000;
 export const FIRST_SEED_WITH_SLOW_RECOVERY = 1_000_000_000;
 
 /** The clock, the random values and the ground truth of one seed of the lifecycle simulation. */
-export class Chronicle {
+export class SeedContext {
   readonly prng;
   /** True: the machines run raft-nodes on shared brokers. Otherwise they run `quorate member`. */
   readonly isSeparateNode: boolean;
   /** True: the flags of the raft-nodes have their ids. */
-  readonly givesIds: boolean;
+  readonly hasIdsInFlags: boolean;
   readonly hasSlowRecovery: boolean;
   /** True: the operator wrongly says that the copies for staging are members that have moved. */
-  readonly callsCopiesMoved: boolean;
+  readonly declaresCopiesMoved: boolean;
   readonly hasSites: boolean;
   readonly hasWitness: boolean;
-  readonly objects: WitnessObjects;
+  readonly witnessStore: ModelledWitnessStore;
   now = 0;
   /** When a process or a leader last made a lasting change. */
   changedAt = 0;
@@ -36,15 +36,15 @@ export class Chronicle {
   /** An initial member whose disk goes back to before its first start begins the same cluster again. */
   hasCopiedEmptyDisk = false;
   /** The newest backup. All clusters of a seed share their backup target. */
-  backup: Holder | undefined;
+  backup: DataCopy | undefined;
   /** The offset that is added to the terms which gateways see. It falls when all disks are rolled back, so that the terms themselves can stay unique. */
-  termsAhead = 1000;
+  termOffset = 1000;
   readonly origins: Origin[] = [];
   /** The recovered clusters, each with the writes that it began with. */
   readonly recoveries: { readonly origin: Origin; readonly writes: bigint }[] = [];
   /** The clusters whose writes the operator has agreed to lose, each up to a time. */
-  readonly confirmed: { readonly origin: Origin; readonly until: number }[] = [];
-  readonly #bootstraps = new Map<string, Pick<Data, "origin" | "log">>();
+  readonly confirmedLosses: { readonly origin: Origin; readonly until: number }[] = [];
+  readonly #bootstraps = new Map<string, Pick<NodeData, "origin" | "log">>();
   #ids = 100n;
   #terms = 1;
   #writes = 0n;
@@ -57,12 +57,12 @@ export class Chronicle {
   ) {
     this.prng = seededPrng(seed);
     this.isSeparateNode = randomChance(this.prng, 0.25);
-    this.givesIds = this.isSeparateNode && (seed < FIRST_SEED_WITHOUT_IDS || seed % 3 === 0);
+    this.hasIdsInFlags = this.isSeparateNode && (seed < FIRST_SEED_WITHOUT_IDS || seed % 3 === 0);
     this.hasSlowRecovery = seed >= FIRST_SEED_WITH_SLOW_RECOVERY && seed % 3 !== 1;
-    this.callsCopiesMoved = seed < FIRST_SEED_WITHOUT_IDS || seed % 2 === 1;
+    this.declaresCopiesMoved = seed < FIRST_SEED_WITHOUT_IDS || seed % 2 === 1;
     this.hasSites = topology === "sites" || topology === "both";
     this.hasWitness = topology === "witness" || topology === "both";
-    this.objects = new WitnessObjects(this.prng);
+    this.witnessStore = new ModelledWitnessStore(this.prng);
   }
 
   /** Adds a line to the trace, and records that something has changed. */
@@ -90,14 +90,14 @@ export class Chronicle {
       name,
       replaces,
       acknowledged: 0n,
-      isSound: !this.hasCopiedEmptyDisk,
+      hasRaftGuarantees: !this.hasCopiedEmptyDisk,
       voters: new Set(),
     });
     return this.origins.at(-1)!;
   }
 
   confirmLoss(origins: readonly Origin[], until = this.now): void {
-    for (const origin of origins) this.confirmed.push({ origin, until });
+    for (const origin of origins) this.confirmedLosses.push({ origin, until });
   }
 
   originsOf({ clusterId, mark }: ClusterIdentity): Origin[] {
@@ -105,7 +105,7 @@ export class Chronicle {
   }
 
   /** Returns what each initial member of this cluster creates. */
-  bootstrapData({ clusterId, mark }: ClusterIdentity, { initialMembers }: Flags): Pick<Data, "origin" | "log"> {
+  bootstrapData({ clusterId, mark }: ClusterIdentity, { initialMembers }: Flags): Pick<NodeData, "origin" | "log"> {
     const key = `${clusterId} ${mark}`;
     const bootstrap = this.#bootstraps.get(key) ?? {
       origin: this.newOrigin("founded"),
@@ -125,7 +125,7 @@ export class Chronicle {
 
   /** A raft-node has no peer URL, and shows that of its broker. */
   urlOf(name: string): string {
-    return this.isSeparateNode && !this.givesIds
+    return this.isSeparateNode && !this.hasIdsInFlags
       ? `http://${name}:2380`
       : `${this.isSeparateNode ? "nats" : "http"}://${name}`;
   }

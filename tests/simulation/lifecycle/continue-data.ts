@@ -3,12 +3,12 @@ import type { RecoveryIntent } from "@quorate/lifecycle";
 import { findAncestor } from "@quorate/lineage";
 import { decodeMembershipEntry } from "@quorate/wire";
 import { planInPlaceRecovery } from "../../../services/raft-node/src/startup/force-new-cluster/plan-new-cluster";
-import { lastAppliedEntry, changed, includes, lastEntry } from "./data";
+import { lastAppliedEntry, tryChangeMembership, includesWrites, lastEntry } from "./data";
 import type { NodeMachine } from "./node";
 import { check } from "./violation";
 
 /** Does to a simulated disk what `recoverInPlace` does to a real log. The jump of the revision has specs of its own. */
-export function continueData({ disk, world, name }: NodeMachine, intent: RecoveryIntent): void {
+export function applyInPlaceRecovery({ disk, world, name }: NodeMachine, intent: RecoveryIntent): void {
   const data = disk.data!;
   const { lineage, isSource } = intent;
   const { clusterId } = lineage;
@@ -26,17 +26,17 @@ export function continueData({ disk, world, name }: NodeMachine, intent: Recover
       // Often the former cluster is back before any client has moved.
       usedFrom: world.now + randomPick(world.prng, [0, 0, 15_000, 200_000]),
     });
-    origin.isSound &&= former.isSound;
+    origin.hasRaftGuarantees &&= former.hasRaftGuarantees;
     // A failover also replaces the clusters of abandoned recovery intents, which may begin after it.
     for (const other of world.origins)
       if (other.inPlace && findAncestor(other.inPlace, lineage)) other.replaces = [...other.replaces, origin];
     world.recoveries.push({ origin, writes: last.writes });
-  } else if (isSource) origin.isSound = false;
+  } else if (isSource) origin.hasRaftGuarantees = false;
   disk.data = { ...data, clusterId, origin };
   if (!isSource) {
     const { writes } = world.recoveries.find((recovery) => recovery.origin === origin)!;
     return check(
-      !former.isSound || includes(writes, lastAppliedEntry(data).writes | (last.writes & former.acknowledged)),
+      !former.hasRaftGuarantees || includesWrites(writes, lastAppliedEntry(data).writes | (last.writes & former.acknowledged)),
       () => `${name} follows a recovery, and drops acknowledged writes in silence`,
     );
   }
@@ -45,7 +45,7 @@ export function continueData({ disk, world, name }: NodeMachine, intent: Recover
     ...{ hardState: { term: 0 }, compacted: { term: 0, index: 0 }, compactedChain: 0 },
   } as unknown as Parameters<typeof planInPlaceRecovery>[0];
   const { change } = decodeMembershipEntry(planInPlaceRecovery(start, intent, "key")!.write.entries[0]!.data);
-  const membership = changed(last.membership, change);
+  const membership = tryChangeMembership(last.membership, change);
   check(membership !== undefined, () => `${name} writes a recovery that its state refuses`);
   const log = [...data.log, { ...last, membership, term: world.nextTerm() }];
   Object.assign(disk.data, { log, commit: log.length });

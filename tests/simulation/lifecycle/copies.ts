@@ -1,17 +1,17 @@
-import { ACTIVE_RECORD, BACKUP, lineageOf, copyFieldsFromRecord, type FoundData } from "@quorate/lifecycle";
-import { lastAppliedEntry, endOf, lastEntry, type Data, type Disk, type Holder } from "./data";
+import { ACTIVE_RECORD, BACKUP, lineageOf, copyFieldsFromRecord, type SurveyedCopy } from "@quorate/lifecycle";
+import { lastAppliedEntry, endOf, lastEntry, type NodeData, type Disk, type DataCopy } from "./data";
 import type { Node } from "./node";
 
 /** How much `quorate recover` sees of a copy: a directory with all revisions, a compacted directory, or the status of a running member. */
-export const SIGHTS = ["whole", "compacted", "running"] as const;
-export type Sight = (typeof SIGHTS)[number];
+export const COPY_VISIBILITIES = ["whole", "compacted", "running"] as const;
+export type CopyVisibility = (typeof COPY_VISIBILITIES)[number];
 const KEPT_REVISIONS = 2;
 
-export function hasCopy({ disk }: Pick<Holder, "disk">): boolean {
+export function hasCopy({ disk }: Pick<DataCopy, "disk">): boolean {
   return disk.data !== undefined && disk.data.log.length > 0 && disk.corruption?.part !== "log";
 }
 
-export function takeBackup({ data, lineage, machine }: Node): Holder {
+export function takeBackup({ data, lineage, machine }: Node): DataCopy {
   const record = { ...ACTIVE_RECORD, lineage, identity: machine.disk.record.identity };
   return {
     name: BACKUP,
@@ -21,17 +21,17 @@ export function takeBackup({ data, lineage, machine }: Node): Holder {
 }
 
 /** Returns the quarantined copies that a directory has after its current data are quarantined too. */
-export function quarantining(disk: Disk): Disk[] {
+export function withDataQuarantined(disk: Disk): Disk[] {
   const { quarantined = [], record, data } = disk;
   return hasCopy({ disk }) ? [...quarantined, { record, data: { ...data! } }] : [...quarantined];
 }
 
-export function listQuarantined({ name, disk: { quarantined = [] } }: Holder): Holder[] {
+export function listQuarantined({ name, disk: { quarantined = [] } }: DataCopy): DataCopy[] {
   return quarantined.map((disk, index) => ({ name: `${name}/former-${index + 1}`, kind: "quarantined", disk }));
 }
 
 /** Describes a copy as `quorate recover` would find it. */
-export function describeCopy({ name, disk, kind }: Holder, visibility: Sight): FoundData {
+export function describeCopy({ name, disk, kind }: DataCopy, visibility: CopyVisibility): SurveyedCopy {
   const data = disk.data!;
   const { record } = disk;
   const committed = { index: data.commit, revision: lastAppliedEntry(data).revision };
@@ -56,7 +56,7 @@ export function describeCopy({ name, disk, kind }: Holder, visibility: Sight): F
   };
 }
 
-export function listPuts({ log }: Data): { readonly revision: number; readonly write: bigint }[] {
+export function listPuts({ log }: NodeData): { readonly revision: number; readonly write: bigint }[] {
   return log.flatMap(({ revision, writes }, index) => {
     const write = writes ^ (log[index - 1]?.writes ?? writes);
     return write === 0n ? [] : [{ revision, write }];

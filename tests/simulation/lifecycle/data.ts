@@ -12,7 +12,7 @@ import type { MemberId } from "@quorate/raft";
 import {
   CLUSTER_VERSION_MAX,
   changeMembership,
-  UNFOUNDED,
+  EMPTY_MEMBERSHIP,
   type Membership,
   type MembershipChange,
 } from "@quorate/state-machine";
@@ -29,7 +29,7 @@ export interface Entry {
 }
 
 /** The log and the state of a raft-node. */
-export interface Data {
+export interface NodeData {
   readonly memberId: MemberId;
   readonly clusterId: bigint;
   /** Which cluster these data really belong to. Only the checks read it. `undefined`: the log is empty. */
@@ -62,13 +62,13 @@ export interface Origin {
   /** The members that have voted or acknowledged an entry. */
   readonly voters: Set<MemberId>;
   /** False once a member has forgotten a vote or an acknowledged entry, and nobody could know. Raft then guarantees nothing. */
-  isSound: boolean;
+  hasRaftGuarantees: boolean;
 }
 
 /** A data directory. */
 export interface Disk {
   record: MemberRecord;
-  data?: Data | undefined;
+  data?: NodeData | undefined;
   corruption?: Corruption | undefined;
   hasQuarantined?: boolean;
   /** The quarantined copies, as far as they can be read. */
@@ -79,11 +79,11 @@ export interface Disk {
   inPlaceIntent?: RecoveryIntent | undefined;
   /** What etcd's restore has left. The members of one restore share `data.origin`. */
   etcd?:
-    { readonly member: NonNullable<DiskState["etcd"]>; readonly mark: number; readonly data: Data } | undefined;
+    { readonly member: NonNullable<DiskState["etcd"]>; readonly mark: number; readonly data: NodeData } | undefined;
 }
 
 /** A member's directory, a backup, or quarantined data. */
-export interface Holder {
+export interface DataCopy {
   readonly name: string;
   readonly disk: Disk;
   readonly kind?: "backup" | "quarantined";
@@ -109,17 +109,17 @@ export function copyDisk(disk: Disk): Disk {
   return { ...disk, data: disk.data && { ...disk.data } };
 }
 
-const ENTRY_ZERO: Entry = { term: 0, membership: UNFOUNDED, revision: 1, writes: 0n };
+const ENTRY_ZERO: Entry = { term: 0, membership: EMPTY_MEMBERSHIP, revision: 1, writes: 0n };
 
-export function lastAppliedEntry({ log, commit }: Data): Entry {
+export function lastAppliedEntry({ log, commit }: NodeData): Entry {
   return log[commit - 1] ?? ENTRY_ZERO;
 }
 
-export function lastEntry({ log }: Data): Entry {
+export function lastEntry({ log }: NodeData): Entry {
   return log.at(-1) ?? ENTRY_ZERO;
 }
 
-export function endOf(data: Data): LogEnd {
+export function endOf(data: NodeData): LogEnd {
   return { term: lastEntry(data).term, index: data.log.length };
 }
 
@@ -130,20 +130,20 @@ export function firstEntry(
   from: Entry = ENTRY_ZERO,
   version = CLUSTER_VERSION_MAX,
 ): Entry {
-  const founded = changed(UNFOUNDED, { kind: "found", clusterId, members })!;
+  const founded = tryChangeMembership(EMPTY_MEMBERSHIP, { kind: "found", clusterId, members })!;
   return {
     ...from,
     term: 1,
-    membership: changed(founded, { kind: "raise-version", version })!,
+    membership: tryChangeMembership(founded, { kind: "raise-version", version })!,
   };
 }
 
 /** @returns `undefined` if the state machine refuses the change. */
-export function changed(membership: Membership, change: MembershipChange): Membership | undefined {
+export function tryChangeMembership(membership: Membership, change: MembershipChange): Membership | undefined {
   const result = changeMembership(membership, { changeId: 0n, change });
   return result.ok ? result.membership : undefined;
 }
 
-export function includes(writes: bigint, subset: bigint): boolean {
+export function includesWrites(writes: bigint, subset: bigint): boolean {
   return (writes & subset) === subset;
 }

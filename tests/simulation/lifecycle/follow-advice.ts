@@ -8,7 +8,7 @@ import { doctor } from "./commands";
 import { hasCopy } from "./copies";
 import { emptyDisk, endOf, lastEntry } from "./data";
 import { addedFlags, contactFlags, forcingFlags, nodeFlags, onSharedBrokers } from "./flags";
-import type { Ending, Machine } from "./machine";
+import type { ExitReason, Machine } from "./machine";
 import type { Node, NodeMachine } from "./node";
 import { keepSide, recover } from "./recover";
 import { checkOneSideServes, checkReadiness } from "./rules";
@@ -28,7 +28,7 @@ const ADVICE_MAX = 3;
 interface Advice {
   readonly machine: Machine;
   /** The kind "ending" stands for an exit of the process that has its advice only in its message. */
-  readonly remedy: Remedy | { readonly kind: "ending"; readonly ending: Ending };
+  readonly remedy: Remedy | { readonly kind: "ending"; readonly ending: ExitReason };
 }
 
 /** What the operator has done for one member. */
@@ -83,7 +83,7 @@ export async function followAdvice(world: World): Promise<void> {
 
 /** Checks that a separate gateway serves the cluster that is left, at the latest after the restart that its log advises. */
 async function checkGateway(world: World): Promise<void> {
-  check(!world.gateways.isMisled, () => "the gateway keeps to a term that the cluster has not reached");
+  check(!world.gateways.missesLeader, () => "the gateway keeps to a term that the cluster has not reached");
   if (world.gateways.areServing) return;
   world.gateways.restart(world.machines[0]!.flags.cluster);
   await settle(world);
@@ -99,7 +99,7 @@ async function settle(world: World): Promise<void> {
 }
 
 function collectAdvice(machine: Machine): Advice[] {
-  const { node, wait, ending } = machine;
+  const { node, wait, exitReason: ending } = machine;
   const remedies: (Advice["remedy"] | undefined)[] = node
     ? doctor(node).map(({ action }) => action)
     : [
@@ -195,7 +195,7 @@ function restoreMajority(machine: Machine, standbySite: string | undefined, worl
   for (const other of survivors) if (other.node?.membership.removed.includes(other.node.id)) other.end();
   // So does one whose disk has gone back to before a switch gave it its vote.
   for (const other of world.hasSites ? survivors : [])
-    if (other.node?.data.origin?.isSound === false && isLearner(other.node.membership, other.node.id))
+    if (other.node?.data.origin?.hasRaftGuarantees === false && isLearner(other.node.membership, other.node.id))
       other.end();
   const source = standbySite === undefined ? undefined : failOver(world, standbySite, machine.node);
   if (source !== undefined) return { member: source.name, commands: 1 };
@@ -204,7 +204,7 @@ function restoreMajority(machine: Machine, standbySite: string | undefined, worl
   const tryEach = (): Machine | undefined => [first, ...survivors].find((other) => recover(other) === undefined);
   let chosen = tryEach();
   // Voters whose disks have gone back to before a change of the voters hang too, because `recover` counts them by the newest list.
-  if (chosen === undefined && origin?.isSound === false) {
+  if (chosen === undefined && origin?.hasRaftGuarantees === false) {
     for (const other of withOlderVoters(survivors)) other.end();
     chosen = tryEach();
   }
@@ -220,7 +220,7 @@ function withOlderVoters(machines: readonly Machine[]): Machine[] {
   return machines.filter((machine) => votersAt(machine) !== votersAt(newest!));
 }
 
-function followEnding(machine: Machine, ending: Ending, world: World): OperatorAction | undefined {
+function followEnding(machine: Machine, ending: ExitReason, world: World): OperatorAction | undefined {
   const [leader] = world.leaders;
   switch (ending.kind) {
     case "removed":
@@ -321,7 +321,7 @@ function freeAddress(
 }
 
 function joinAt(machine: Machine, member: Node | undefined, isAlone = true): OperatorAction | undefined {
-  if (machine.world.givesIds) return member && joinAsNode(machine, member, isAlone);
+  if (machine.world.hasIdsInFlags) return member && joinAsNode(machine, member, isAlone);
   const requestedRole = machine.flags.requestedRole === "spare" ? "spare" : "voter";
   return (
     member &&
@@ -368,7 +368,7 @@ function chooseCluster(world: World): OperatorAction | undefined {
   const others = machines.filter(
     // A raft-node whose flags name the other cluster belongs to it, also if it has no data.
     ({ disk, wait }) =>
-      (disk.record.identity ?? disk.data ?? (world.givesIds && wait?.remedy?.kind === "choose-cluster")) &&
+      (disk.record.identity ?? disk.data ?? (world.hasIdsInFlags && wait?.remedy?.kind === "choose-cluster")) &&
       disk.data?.origin !== staying.data.origin,
   );
   const actions = others.flatMap((machine) => rejoinEmpty(machine, staying, others.length === 1) ?? []);
@@ -381,7 +381,7 @@ function rejoinEmpty(machine: Machine, member: Node | undefined, isAlone = true)
   machine.end();
   machine.disk = emptyDisk();
   machine.flags = { ...machine.flags, forceNewCluster: false };
-  const mayJoin = machine.world.givesIds || member.machine.flags.autoHeal || !member.leader;
+  const mayJoin = machine.world.hasIdsInFlags || member.machine.flags.autoHeal || !member.leader;
   return (
     (mayJoin ? undefined : addMember(machine, member.leader, isAlone)) ?? joinAt(machine, member, isAlone)
   );
@@ -394,7 +394,7 @@ function startWith(machine: Machine, flags: Partial<Machine["flags"]>): Operator
 }
 
 function describeMachine(machine: Machine): string {
-  const { name, node, wait, ending } = machine;
+  const { name, node, wait, exitReason: ending } = machine;
   if (node) return `${name} runs in ${node.data.origin?.name} ${node.leader ? "with" : "without"} a leader`;
   return `${name}: ${(ending ? machine.describe(ending) : wait)?.text ?? "says nothing"}`;
 }

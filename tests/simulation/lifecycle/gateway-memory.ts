@@ -3,7 +3,7 @@ import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { LeaderTracker } from "../../../services/kv-gateway/src/routing/leader-tracker";
 import type { LeaderReport } from "../../../services/kv-gateway/src/routing/leader-view";
-import type { Chronicle } from "./chronicle";
+import type { SeedContext } from "./chronicle";
 import type { Node } from "./node";
 
 const LEADER_QUERY_MS = 200;
@@ -16,7 +16,7 @@ export class GatewayMemory {
   readonly #timers = new Set<{ readonly at: number; readonly run: () => void }>();
 
   constructor(
-    private readonly world: Chronicle,
+    private readonly world: SeedContext,
     subjects: Subjects,
   ) {
     const setTimer = (ms: number, run: () => void): object => {
@@ -40,11 +40,11 @@ export class GatewayMemory {
     for (const node of nodes) tracker.learn(this.#toLeaderReport(node));
     const { leader } = tracker;
     const target = nodes.find(({ id }) => id === leader?.member);
-    this.findsLeader = target?.leads === true && this.#toLeaderReport(target).term === leader!.term;
-    if (leader !== undefined && target === undefined) tracker.doubt(leader);
+    this.findsLeader = target?.isLeader === true && this.#toLeaderReport(target).term === leader!.term;
+    if (leader !== undefined && target === undefined) tracker.suspect(leader);
   }
 
   #toLeaderReport({ id, data, leader }: Node): LeaderReport {
-    return { sender: id, term: data.term + this.world.termsAhead, leader: leader?.id } as LeaderReport;
+    return { sender: id, term: data.term + this.world.termOffset, leader: leader?.id } as LeaderReport;
   }
 }

@@ -9,7 +9,7 @@ import { LeaderView } from "../../../services/kv-gateway/src/routing/leader-view
 import type { Origin } from "./data";
 import { CLUSTER } from "./flags";
 import { GatewayMemory } from "./gateway-memory";
-import { hasGivenUp } from "./loss-check";
+import { hasReplaced } from "./loss-check";
 import type { Node, NodeMachine } from "./node";
 import { check } from "./violation";
 
@@ -35,7 +35,7 @@ export class Gateways {
   }
 
   /** Whether the separate gateway misses a leader which a new gateway would find. */
-  get isMisled(): boolean {
+  get missesLeader(): boolean {
     return this.#separate !== undefined && this.#separate.isServing && !this.#separate.memory.findsLeader;
   }
 
@@ -98,7 +98,7 @@ class SeparateGateway {
       served.inPlace !== undefined &&
       served.replaces.some((replaced) => replaced === target || target.replaces.includes(replaced));
     const isIntendedReplacement = !target.name.startsWith("founded") && (wasGone || this.#isGone(served));
-    return hasGivenUp(target, served) || isRival || isIntendedReplacement;
+    return hasReplaced(target, served) || isRival || isIntendedReplacement;
   }
 
   #isGone(origin: Origin | undefined): boolean {
@@ -144,7 +144,7 @@ function clustersAcceptingPut(scope: ClusterScope, nodes: readonly Node[]): Orig
   const gateway = broker.link(scope, false);
   gateway.subscribe(SUBJECTS.leader, undefined, ({ payload }) => view.learn(decodeLeaderNotice(payload)));
   for (const node of nodes) broker.send(SUBJECTS.leader, encodeNotice(node), undefined, undefined);
-  for (const { lineage, data, id } of nodes.filter(({ leads }) => leads))
+  for (const { lineage, data, id } of nodes.filter(({ isLeader: leads }) => leads))
     broker
       .link({ clusterIdentity: lineage }, true)
       .subscribe(SUBJECTS.node(id, "propose"), undefined, () => acceptors.push(data.origin!));
@@ -158,7 +158,7 @@ class Broker implements Pick<BrokerLink, "send" | "subscribe"> {
   readonly #receivers: (readonly [string, LinkReceiver])[] = [];
 
   link(scope: ClusterScope, isNode: boolean): BrokerLink {
-    return withinCluster(scope, isNode).join(this as unknown as BrokerLink);
+    return withinCluster(scope, isNode).wrap(this as unknown as BrokerLink);
   }
 
   subscribe: BrokerLink["subscribe"] = (subject, _queue, receive) => {

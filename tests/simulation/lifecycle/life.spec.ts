@@ -1,5 +1,5 @@
 import { FIRST_SEED_WITH_SLOW_RECOVERY, FIRST_SEED_WITHOUT_IDS } from "./chronicle";
-import { runLife } from "./run-life";
+import { runLifecycleSeed } from "./run-life";
 
 const SEEDS_PER_TEST = 250;
 const FIRST_SEEDS = Array.from({ length: 4 }, (_, index) => 1 + index * SEEDS_PER_TEST);
@@ -17,7 +17,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     async (first, topology) => {
       const failures: string[] = [];
       for (let seed = first; seed < first + SEEDS_PER_TEST; seed += 1)
-        await runLife(seed, undefined, topology).catch((error: Error) =>
+        await runLifecycleSeed(seed, undefined, topology).catch((error: Error) =>
           failures.push(`seed ${seed}: ${error.message}`),
         );
       expect(failures).toEqual([]);
@@ -38,7 +38,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [773562072, "a staging copy could meet such a recovery after it has served for a while"],
     [910017398, "an empty initial member responds under the id of the one member that knows of a lost disk"],
   ])("pass the rare seed %i, in which %s", async (seed) => {
-    await expect(runLife(seed)).resolves.toBeUndefined();
+    await expect(runLifecycleSeed(seed)).resolves.toBeUndefined();
   });
 
   it.each([
@@ -60,7 +60,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [518752981, "a disk goes back to the middle of a recovery"],
     [106637, "a raft-node without ids in its flags loses its disk under a later id than a founder's"],
   ])("pass the rare seed %i with sites, in which %s", async (seed) => {
-    await expect(runLife(seed, undefined, "sites")).resolves.toBeUndefined();
+    await expect(runLifecycleSeed(seed, undefined, "sites")).resolves.toBeUndefined();
   });
 
   it.each([
@@ -80,7 +80,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [770399902, "a staging copy could meet a recovery at a former peer of its original"],
     [1200002070, "a voter writes its last note just after a recovery has begun"],
   ])("pass the rare seed %i with a witness, in which %s", async (seed) => {
-    await expect(runLife(seed, undefined, "witness")).resolves.toBeUndefined();
+    await expect(runLifecycleSeed(seed, undefined, "witness")).resolves.toBeUndefined();
   });
 
   it.each([
@@ -97,12 +97,12 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [682969515, "a lost member is listed at the address of an empty one"],
     [446784355, "a lost founder has the peer URL of a returning member"],
   ])("pass the rare seed %i with sites and a witness, in which %s", async (seed) => {
-    await expect(runLife(seed, undefined, "both")).resolves.toBeUndefined();
+    await expect(runLifecycleSeed(seed, undefined, "both")).resolves.toBeUndefined();
   });
 
   it("do the same in each run of a seed", async () => {
     const traces: string[][] = [[], []];
-    for (const trace of traces) await runLife(7, (line) => trace.push(line));
+    for (const trace of traces) await runLifecycleSeed(7, (line) => trace.push(line));
     expect(traces[0]!.length).toBeGreaterThan(20);
     expect(traces[1]).toEqual(traces[0]);
   });

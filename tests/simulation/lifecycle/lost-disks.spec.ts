@@ -58,7 +58,7 @@ async function startInAnyOrder(world: World): Promise<void> {
 function backUp(world: World, holders: readonly Machine[]): void {
   for (const machine of world.machines) machine.flags = { ...machine.flags, backupTarget: "target" };
   for (const machine of holders)
-    machine.target = {
+    machine.backupListing = {
       kind: "listed",
       last: { id: "id", time: world.now, timeText: "" },
       listedAt: world.now,
@@ -69,7 +69,7 @@ function backUp(world: World, holders: readonly Machine[]): void {
 function restore(world: World, machines: readonly Machine[], revision: number): Origin {
   const listed = world.machines.map(({ name }, index) => ({ id: BigInt(index + 1), name }));
   const members = world.membersOf(listed);
-  const clusterId = world.givesIds ? FLAGS_CLUSTER_ID : 2n * world.nextId();
+  const clusterId = world.hasIdsInFlags ? FLAGS_CLUSTER_ID : 2n * world.nextId();
   const source = { clusterId: 1n, index: 1, revision };
   const lineage = { clusterId, mark: revision, ancestors: [], restoredIndex: 1, origin: source };
   const bootstrap = { origin: world.newOrigin("restored"), log: [firstEntry(clusterId, members)] };
@@ -136,7 +136,7 @@ describe("empty initial members", () => {
           backUp(world, [holder]);
           wipe(world.machines);
           await startAll(world);
-          expect([world.nodes.length, holder.ending?.kind]).toEqual([0, "has-backups"]);
+          expect([world.nodes.length, holder.exitReason?.kind]).toEqual([0, "has-backups"]);
           wipe(world.machines);
           for (const machine of world.machines) machine.flags = { ...machine.flags, ignoreBackupsUntil };
           await startAll(world);
@@ -147,15 +147,15 @@ describe("empty initial members", () => {
 
   it("agree on nothing while one of them finds --initial-backup out of date", () =>
     inWorlds(
-      (world) => !world.givesIds,
+      (world) => !world.hasIdsInFlags,
       async (world) => {
         wipe(world.machines);
         for (const machine of world.machines) machine.flags = { ...machine.flags, hasInitialBackup: true };
         const judge = randomPick(world.prng, world.machines);
         const last = { id: "b2", time: 2000, timeText: "" };
-        judge.initialBackup = { kind: "old-initial-backup", named: "b1", newest: "b2", last };
+        judge.initialBackup = { kind: "old-initial-backup", backupId: "b1", newest: "b2", last };
         await startAll(world);
-        expect(judge.ending?.kind).toBe("old-initial-backup");
+        expect(judge.exitReason?.kind).toBe("old-initial-backup");
         expect(world.machines.filter(({ disk }) => disk.record.agreement !== undefined)).toHaveLength(0);
       },
     ));
@@ -165,16 +165,16 @@ describe("empty initial members", () => {
       (world) => world.autoHeal && world.initialMembers.length >= 3,
       async (world) => {
         const blind = randomPick(world.prng, world.machines);
-        const { target } = blind;
+        const { backupListing: target } = blind;
         backUp(world, []);
-        blind.target = { kind: "unreadable", problem: "no answer" };
+        blind.backupListing = { kind: "unreadable", problem: "no answer" };
         wipe([blind]);
         await startAll(world);
         expect(served(world)).not.toContain(undefined);
         wipe(world.machines);
         await startAll(world);
         expect([world.nodes.length, blind.wait?.text]).toEqual([0, expect.stringContaining("no answer")]);
-        blind.target = target;
+        blind.backupListing = target;
         await advance(world, 10);
         expect(served(world)).not.toContain(undefined);
       },
@@ -188,7 +188,7 @@ describe("a restore", () => {
       async (world) => {
         const restored = randomPick(world.prng, world.machines);
         // A majority may then need members that have `--join`.
-        if (world.autoHeal && !world.givesIds)
+        if (world.autoHeal && !world.hasIdsInFlags)
           while (randomChance(world.prng, 0.4) && world.machines.length < 6) await addJoiner(world);
         backUp(world, world.machines);
         wipe(world.machines);

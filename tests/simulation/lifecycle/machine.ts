@@ -3,11 +3,11 @@ import {
   applyChange,
   describeRefusal,
   initialMemberResponse,
-  isRelistedByForce,
+  forceReplacesPeerUrls,
   markActive,
   markRunning,
   mayBeClone,
-  membersToCall,
+  membersToDial,
   retirementIn,
   review,
   watchedUrls,
@@ -26,8 +26,8 @@ import {
 import type { MemberId } from "@quorate/raft";
 import { runLifecycle, StartRefusedError } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
 import type { Placement } from "../../../services/raft-node/src/sites/placements";
-import type { Chronicle } from "./chronicle";
-import { lastAppliedEntry, changed, emptyDisk, firstEntry, lastEntry, storeRecord, type Data, type Disk } from "./data";
+import type { SeedContext } from "./chronicle";
+import { lastAppliedEntry, tryChangeMembership, emptyDisk, firstEntry, lastEntry, storeRecord, type NodeData, type Disk } from "./data";
 import type { Network } from "./network";
 import { Node } from "./node";
 import { checkFirstStart } from "./rules";
@@ -39,7 +39,7 @@ const NO_LOG = { warn: (): void => undefined };
 const REVIEW_INTERVAL_WITH_LEADER_MS = 4000;
 
 /** Why a process has ended by itself. */
-export type Ending =
+export type ExitReason =
   | RefusalReason
   | { readonly kind: "removed" }
   /** Another process runs under its member id. */
@@ -56,10 +56,10 @@ export class Machine {
   node: Node | undefined;
   /** What the starting process waits for. */
   wait: WaitDescription | undefined;
-  ending: Ending | undefined;
+  exitReason: ExitReason | undefined;
   lastReview: Review = {};
   /** What a listing of its `--backup-target` gives. */
-  target: QueryResponses["backups"] = { kind: "listed", last: undefined, listedAt: 0 };
+  backupListing: QueryResponses["backups"] = { kind: "listed", last: undefined, listedAt: 0 };
   /** The result of the check of `--initial-backup`. */
   initialBackup: QueryResponses["initialBackup"] = "allowed";
   #onIdle: (failure?: unknown) => void = () => undefined;
@@ -67,7 +67,7 @@ export class Machine {
   #otherBrokersSeenSince: number | undefined;
 
   constructor(
-    readonly world: Chronicle & { readonly network: Network<Machine>; readonly machines: readonly Machine[] },
+    readonly world: SeedContext & { readonly network: Network<Machine>; readonly machines: readonly Machine[] },
     public url: string,
     public flags: Flags,
   ) {}
@@ -81,7 +81,7 @@ export class Machine {
   }
 
   /** What the log says about the end of the last process. */
-  describe(exitReason: Ending): Omit<RefusalDescription, "code"> {
+  describe(exitReason: ExitReason): Omit<RefusalDescription, "code"> {
     switch (exitReason.kind) {
       case "removed":
         return { text: "removed" };
@@ -94,29 +94,29 @@ export class Machine {
     }
   }
 
-  calls(): readonly string[] {
+  dialedUrls(): readonly string[] {
     const network = this.host?.network;
     if (network === undefined) return [];
     if (this.world.isSeparateNode) return this.world.machines.map(({ url }) => url);
     const { identity, addresses } = this.disk.record;
     const { formerPeers = [] } = addresses;
     const followsList = this.node?.data.commit && !mayBeClone(addresses);
-    const initialPeers = [...this.flags.givenPeers, ...(followsList ? [] : network.peers)];
+    const initialPeers = [...this.flags.seedPeerUrls, ...(followsList ? [] : network.peers)];
     return [
-      ...initialPeers.filter((url) => network.avoided?.includes(url) !== true),
-      ...(followsList ? [...identity!.peers, ...formerPeers] : this.host!.called),
+      ...initialPeers.filter((url) => network.blockedUrls?.includes(url) !== true),
+      ...(followsList ? [...identity!.peers, ...formerPeers] : this.host!.dialedUrls),
     ];
   }
 
   start(): void {
     if (this.host !== undefined) return;
-    this.ending = undefined;
+    this.exitReason = undefined;
     const host = new StartHost(this, () => this.#onIdle());
     host.resume = () => void this.#run(host);
     this.host = host;
   }
 
-  end(reason?: Ending): void {
+  end(reason?: ExitReason): void {
     if (reason !== undefined) this.world.recordEvent(`${this.name} ends: ${this.describe(reason).text}`);
     if (this.node !== undefined) this.node.leader = undefined;
     this.host = undefined;
@@ -124,8 +124,8 @@ export class Machine {
     this.wait = undefined;
     this.#otherBrokersSeenSince = undefined;
     this.lastReview = {};
-    this.ending = reason;
-    this.world.network.changed();
+    this.exitReason = reason;
+    this.world.network.invalidateCaches();
   }
 
   restart(): void {
@@ -141,20 +141,20 @@ export class Machine {
     });
   }
 
-  /** Does what `RivalClusterMonitor` and `PeerKeeper` do every second. */
-  watch(): void {
+  /** Does what `RivalClusterMonitor` and `PeerTracker` do every second. */
+  reviewPeers(): void {
     const { disk, world } = this;
     const node = this.node!;
     const { members } = node.membership;
     const { identity } = disk.record;
-    const peers = membersToCall(
+    const peers = membersToDial(
       { id: node.id, peerUrls: this.flags.peerUrls },
       members,
       identity?.peers ?? [],
     ).flatMap(({ peerUrls }) => peerUrls);
     if (!world.isSeparateNode && members.length > 0 && peers.join() !== identity!.peers.join()) {
       disk.record = { ...disk.record, identity: { ...identity!, peers } };
-      world.network.changed();
+      world.network.invalidateCaches();
     }
     const hasOrder = (disk.stagedRestore ?? disk.inPlaceIntent) !== undefined;
     const isSteady =
@@ -175,20 +175,20 @@ export class Machine {
         members,
         memberId: node.id,
       },
-      ...{ cluster: this.host!.network!.cluster, lineage: node.lineage, own: toCopyStatus(node) },
+      ...{ cluster: this.host!.network!.cluster, lineage: node.lineage, ownStatus: toCopyStatus(node) },
       writes: {
-        after: lastAppliedEntry(node.data).wroteAt ?? 0,
+        writtenAfter: lastAppliedEntry(node.data).wroteAt ?? 0,
         isUnused: node.isUnused,
-        lacks: (entry) => node.lacks(entry),
+        lacksEntry: (entry) => node.lacks(entry),
       },
       otherRestores: this.lastReview.otherRestores,
-      metMs: world.now - (this.#otherBrokersSeenSince ?? world.now),
+      otherBrokersSeenMs: world.now - (this.#otherBrokersSeenSince ?? world.now),
       responses: {
         notices: this.linkedNodes().map(({ notice }) => notice),
         ...(!world.isSeparateNode && {
           serverInfos: this.serverInfos([
             ...watchedUrls({ record: disk.record, members }),
-            ...this.flags.givenPeers,
+            ...this.flags.seedPeerUrls,
           ]),
           callers: this.callers(),
           sideReports: this.sideReports(),
@@ -196,10 +196,10 @@ export class Machine {
         ...(!node.leader && { initialMembers: this.queryInitialMembers(voters) }),
       },
     });
-    const { changes = [], restarts, refusal, meetsOtherBrokers, calls = [] } = this.lastReview;
+    const { changes = [], restarts, refusal, seesOtherBrokers: meetsOtherBrokers, urlsToDial: calls = [] } = this.lastReview;
     this.#otherBrokersSeenSince = meetsOtherBrokers === true ? (this.#otherBrokersSeenSince ?? world.now) : undefined;
-    for (const url of calls) this.host!.called.add(url);
-    if (calls.length > 0 || changes.length > 0) world.network.changed();
+    for (const url of calls) this.host!.dialedUrls.add(url);
+    if (calls.length > 0 || changes.length > 0) world.network.invalidateCaches();
     if (refusal !== undefined) return this.end(refusal.reason);
     if (changes.length > 0) storeRecord(disk, changes.reduce(applyChange, disk.record));
     if (restarts !== true) return;
@@ -219,7 +219,7 @@ export class Machine {
       .map((url) => {
         const other = this.world.network.reach(this, url);
         const network = other?.host?.network;
-        if (network === undefined) return { url, problem: "no answer", isFinal: false };
+        if (network === undefined) return { url, problem: "no answer", isPermanent: false };
         return { ...network, url, name: other!.name };
       });
   }
@@ -237,7 +237,7 @@ export class Machine {
     const { machines, network } = this.world;
     if (this.host!.network === undefined) return [];
     return machines.flatMap((other) => {
-      const { tells } = other.lastReview;
+      const { outgoingReport: tells } = other.lastReview;
       return tells?.urls.includes(this.url) === true && network.reach(other, this.url) === this
         ? tells.report
         : [];
@@ -283,7 +283,7 @@ export class Machine {
     if (stored && (stored.memberId !== memberId || (dataAction === "open" && stored.clusterId !== clusterId)))
       return this.end({ kind: "other-member" });
     const blank = { memberId, clusterId, origin: undefined, term: 0, log: [], commit: 0, starts: 0 };
-    let data: Data;
+    let data: NodeData;
     if (dataAction === "force") data = this.#forceNewCluster(disk.data!, clusterId);
     else if (dataAction === "create") data = blank;
     else data = disk.data!;
@@ -295,7 +295,7 @@ export class Machine {
     const formerId = disk.data?.clusterId;
     disk.data = data;
     const active = markActive({ ...disk.record, ...(dataAction === "force" && { lineage }) });
-    storeRecord(disk, world.givesIds ? active : markRunning(active, identity, [this.url]), formerId);
+    storeRecord(disk, world.hasIdsInFlags ? active : markRunning(active, identity, [this.url]), formerId);
     this.wait = undefined;
     // Of two raft-nodes with one id, the later one ends. The brokers of two members with one name don't connect.
     const duplicate = this.linkedNodes().find(({ id, data }) => id === memberId && data.clusterId === clusterId);
@@ -310,16 +310,16 @@ export class Machine {
     };
     // A gateway may follow a forced cluster, because an operator has made it.
     this.node = new Node(this, data, dataAction === "force" ? { ...lineage, restoredIndex: 0 } : lineage);
-    world.network.changed();
+    world.network.invalidateCaches();
   }
 
-  #forceNewCluster(data: Data, clusterId: bigint): Data {
+  #forceNewCluster(data: NodeData, clusterId: bigint): NodeData {
     if (data.clusterId === clusterId) return data;
     const last = lastEntry(data);
     const member = { id: data.memberId, name: this.name, peerUrls: [this.url], clientUrls: [] };
-    let membership = changed(last.membership, { kind: "refound", clusterId, member })!;
-    if (this.flags.hasOwnBroker && isRelistedByForce(member, last.membership.members, false))
-      membership = changed(membership, { kind: "update", id: member.id, peerUrls: member.peerUrls })!;
+    let membership = tryChangeMembership(last.membership, { kind: "refound", clusterId, member })!;
+    if (this.flags.hasOwnBroker && forceReplacesPeerUrls(member, last.membership.members, false))
+      membership = tryChangeMembership(membership, { kind: "update", id: member.id, peerUrls: member.peerUrls })!;
     const entry = data.log.length === 0 ? firstEntry(clusterId, [member]) : { ...last, membership };
     const log = [...data.log, { ...entry, term: this.world.nextTerm() }];
     const origin = Object.assign(this.world.newOrigin("forced"), { forcedFrom: data.origin });

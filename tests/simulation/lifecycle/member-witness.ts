@@ -6,26 +6,26 @@ import {
   type Configuration,
   type EntryId,
   type MemberId,
-  type ObjectState,
+  type WitnessObjectState,
   type RaftEffect,
   type RaftStatus,
 } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX, isOldVersion, type MembershipChange } from "@quorate/state-machine";
 import { forbiddingEntry, NOTE_INTERVAL_MS, type StoredObject } from "@quorate/witness";
 import { Witness } from "../../../libs/raft/src/member/witness";
-import type { Seen } from "../../../services/raft-node/src/witness/witness-answers";
+import type { WitnessObservation } from "../../../services/raft-node/src/witness/witness-answers";
 import { computeWitnessStatus } from "../../../services/raft-node/src/witness/witness-facts";
 import { mayDeleteFormerObjects, planWitness } from "../../../services/raft-node/src/witness/witness-rules";
 import { STORES } from "../simulated-witness";
-import type { Chronicle } from "./chronicle";
-import { lastAppliedEntry, includes, lastEntry, type Data } from "./data";
+import type { SeedContext } from "./chronicle";
+import { lastAppliedEntry, includesWrites, lastEntry, type NodeData } from "./data";
 import { check } from "./violation";
 
 /** What the witness needs of a running node. */
 interface Member {
   readonly id: MemberId;
-  readonly data: Data;
-  readonly machine: { readonly name: string; readonly world: Chronicle };
+  readonly data: NodeData;
+  readonly machine: { readonly name: string; readonly world: SeedContext };
   readonly leader: Member | undefined;
   readonly lineage: Lineage;
   lacks(entry: LogEnd): boolean;
@@ -37,7 +37,7 @@ const RENEWAL_SECONDS = 5;
 /** One node's use of the witness. The claims, the counting of quorums, the plans and the reports are the product's own code. A tick is one election timeout. */
 export class MemberWitness {
   readonly #witness: Witness;
-  readonly #lastReadings = new Map<string, Pick<Seen, "object" | "missed" | "failure">>();
+  readonly #lastReadings = new Map<string, Pick<WitnessObservation, "object" | "missed" | "failure">>();
   /** When the last witness note for each witness key was written. */
   readonly #noteWrittenAt = new Map<string, number>();
   /** The committed writes at each of the last seconds in which this member has led with a working store, the newest first. */
@@ -72,7 +72,7 @@ export class MemberWitness {
       hasLeader: member.leader !== undefined,
       leading,
       changeFailure: undefined,
-      seen: (object) => this.#lastReadings.get(object),
+      observationOf: (object) => this.#lastReadings.get(object),
     });
   }
 
@@ -89,14 +89,14 @@ export class MemberWitness {
     for (const witnessKey of Object.values(pickWitnessKeys(this.configuration)))
       check(
         !this.#core.claims.has(witnessKey) ||
-          includes(lastEntry(data).writes, this.#protectedAtClaim.get(witnessKey) ?? 0n),
+          includesWrites(lastEntry(data).writes, this.#protectedAtClaim.get(witnessKey) ?? 0n),
         () => `${machine.name} leads by a claim, without a write that is older than a note`,
       );
   }
 
   #writeNotes(): void {
     const { id, data, machine, leader, lineage } = this.member;
-    const { objects, now } = machine.world;
+    const { witnessStore: objects, now } = machine.world;
     const { term, writes } = lastAppliedEntry(data);
     const { incomingObject: newest } = this.configuration;
     const isWriting = leader !== undefined && term === data.term && isVoter(this.configuration, id);
@@ -146,14 +146,14 @@ export class MemberWitness {
       this.#finishedConfiguration = configuration;
     const { witness } = lastAppliedEntry(data).membership;
     if (witness !== undefined && mayDeleteFormerObjects(witness, { role: "leader", witness: this.#status }))
-      machine.world.objects.delete(machine, witness.formerObjects);
+      machine.world.witnessStore.delete(machine, witness.formerObjects);
   }
 
   /** Returns the next membership change on the way to an unclaimed witness key at `address`. The test of a store needs all voters that are up. */
   nextChange(up: readonly Member[], address = this.address): MembershipChange | undefined {
     const { machine, data } = this.member;
     const { membership } = lastAppliedEntry(data);
-    const { objects } = machine.world;
+    const { witnessStore: objects } = machine.world;
     const plan = planWitness(address, membership, this.#status);
     const isRequestedByOperator = address !== this.address;
     const reachingStore = up.filter((member) => !objects.faults.has(member.machine));
@@ -170,7 +170,7 @@ export class MemberWitness {
     if (effect.kind !== "ask-witness") return;
     const { object, claim } = effect;
     const { machine } = this.member;
-    const { objects } = machine.world;
+    const { witnessStore: objects } = machine.world;
     let missed: LogEnd | undefined;
     let protectedWrites = 0n;
     const isForbidden = (stored: StoredObject): boolean => {
@@ -190,7 +190,7 @@ export class MemberWitness {
         : { ...this.#lastReadings.get(object), failure: FAILURE };
       this.#lastReadings.set(object, reading);
       const state = stored && missed ? { kind: "missing" } : (stored ?? { kind: "unknown" });
-      if (!this.#core.handleResponse(object, state as ObjectState)) return;
+      if (!this.#core.handleResponse(object, state as WitnessObjectState)) return;
       if (stored?.kind === "claimed" && stored.half.includes(this.member.id))
         this.#protectedAtClaim.set(object, protectedWrites);
       machine.world.recordEvent(`${machine.name} hears of the claim of ${object}`, stored);

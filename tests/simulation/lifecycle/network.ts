@@ -6,7 +6,7 @@ export interface Endpoint {
   readonly host: { readonly network: { readonly brokerCluster: string } | undefined } | undefined;
   readonly node: object | undefined;
   /** The peer URLs that its broker calls. */
-  calls(): readonly string[];
+  dialedUrls(): readonly string[];
 }
 
 /** A direct link between two raft-nodes. It matters only while their brokers are partitioned, so the model has it only then. */
@@ -31,7 +31,7 @@ export class Network<Machine extends Endpoint> {
   block(from: Endpoint, to: Endpoint): void {
     this.#blocked.add(`${from.url} ${to.url}`);
     this.#directLinks = this.#directLinks.filter(({ ends }) => !ends.every(([end]) => end === from || end === to));
-    this.changed();
+    this.invalidateCaches();
   }
 
   /** Cuts both directions between two groups. */
@@ -65,9 +65,9 @@ export class Network<Machine extends Endpoint> {
   /** Does what `DirectLink` does with each message. */
   probe(now: number): void {
     this.#directLinks = this.#directLinks.filter(({ ends: [first, other], probes }) => {
-      probes.peerRuns();
+      probes.recordPeerActivity();
       if (probes.isDue(now) && this.linked(first![0]).includes(other![0])) probes.recordResponse();
-      return !probes.areLost;
+      return !probes.isPathBroken;
     });
   }
 
@@ -89,17 +89,17 @@ export class Network<Machine extends Endpoint> {
 
   /** Brings up the link to the isolated machines. */
   join(): void {
-    if (this.#isolated.size > 0) this.changed();
+    if (this.#isolated.size > 0) this.invalidateCaches();
     this.#isolated.clear();
   }
 
   repair(): void {
     this.#blocked.clear();
-    this.changed();
+    this.invalidateCaches();
   }
 
   /** Must be called when a process, its broker or the peers that it calls have changed. */
-  changed(): void {
+  invalidateCaches(): void {
     this.#links.clear();
     this.#nodes.clear();
     this.#callers.clear();
@@ -114,7 +114,7 @@ export class Network<Machine extends Endpoint> {
   callersOf(called: Machine): Machine[] {
     return cached(this.#callers, called, () =>
       this.machines().filter(
-        (other) => other !== called && other.calls().includes(called.url) && this.reach(other, called.url),
+        (other) => other !== called && other.dialedUrls().includes(called.url) && this.reach(other, called.url),
       ),
     );
   }

@@ -6,16 +6,16 @@ import {
   buildPeerGossip,
   type AdmissionRequest,
   type Flags,
-  type Notice,
+  type PeerLeaderNotice,
   type OtherCluster,
   type RetirementCause,
   type Review,
   type ReviewInput,
   type SideReport,
-  type Verdict,
+  type AdmissionVerdict,
 } from "@quorate/lifecycle";
 import {
-  awaitedRecovery,
+  missingRecoveryEntry,
   isSameCluster,
   precedesRecovery,
   type Lineage,
@@ -29,14 +29,14 @@ import {
   type Membership,
   type MembershipChange,
 } from "@quorate/state-machine";
-import { lacks } from "../../../libs/raft/src/log/divergence";
-import { judgeRequest, nextStep, type Situation } from "../../../services/raft-node/src/healing/heal-rules";
-import { HealthRecord } from "../../../services/raft-node/src/healing/health-record";
+import { logLacksEntry } from "../../../libs/raft/src/log/divergence";
+import { evaluateHealRequest, nextHealStep, type HealInput } from "../../../services/raft-node/src/healing/heal-rules";
+import { HealthTracker } from "../../../services/raft-node/src/healing/health-record";
 import { toApplicant } from "../../../services/raft-node/src/lifecycle/node-host";
 import { DEFAULT_LEADER_PRIORITY, type Placement } from "../../../services/raft-node/src/sites/placements";
 import { PreferredLeader } from "../../../services/raft-node/src/sites/preferred-leader";
-import type { Chronicle } from "./chronicle";
-import { lastAppliedEntry, changed, endOf, includes, lastEntry, storeRecord, type Data, type Disk } from "./data";
+import type { SeedContext } from "./chronicle";
+import { lastAppliedEntry, tryChangeMembership, endOf, includesWrites, lastEntry, storeRecord, type NodeData, type Disk } from "./data";
 import { MemberWitness } from "./member-witness";
 import type { Endpoint, Network } from "./network";
 import { check } from "./violation";
@@ -49,7 +49,7 @@ export interface NodeMachine extends Endpoint {
   readonly node: Node | undefined;
   readonly otherCluster: OtherCluster | undefined;
   readonly lastReview: Review;
-  readonly world: Chronicle & { readonly network: Network<NodeMachine>; readonly machines: readonly NodeMachine[] };
+  readonly world: SeedContext & { readonly network: Network<NodeMachine>; readonly machines: readonly NodeMachine[] };
   disk: Disk;
   linkedNodes(): readonly Node[];
   sideReports(): readonly SideReport[];
@@ -57,7 +57,7 @@ export interface NodeMachine extends Endpoint {
   restart(): void;
 }
 
-const LIMITS = { lostAfterMs: 2000, stableAfterMs: 2000, spareAfterMs: 6000, perHourMax: 1000 };
+const LIMITS = { lostAfterMs: 2000, stableAfterMs: 2000, spareAfterMs: 6000, replacementsPerHourMax: 1000 };
 /** A leader appends entries for this many seconds after it has lost its majority. */
 const TICKS_WITHOUT_QUORUM_MAX = 3;
 /** A candidate that lacks a voter's committed entry leaves the others this many seconds to elect one of themselves. */
@@ -72,7 +72,7 @@ export class Node {
   /** True in a split brain, during which the node's Raft stands still. */
   readonly isFenced: boolean;
   readonly witness: MemberWitness | undefined;
-  readonly #health = new HealthRecord(2000);
+  readonly #health = new HealthTracker(2000);
   /** The latest start of each peer. Its node stands for the boot nonce, which tells two starts with one number apart. */
   readonly #starts = new Map<MemberId, { readonly starts: number; readonly node: Node }>();
   /** True if, as a candidate, it has learned of a committed entry that it lacks. It then uses no claim of the witness. */
@@ -83,7 +83,7 @@ export class Node {
 
   constructor(
     readonly machine: NodeMachine,
-    readonly data: Data,
+    readonly data: NodeData,
     private readonly startedAs: Lineage,
   ) {
     this.isFenced = fencedBy(machine.disk.record, data.clusterId) !== undefined;
@@ -107,7 +107,7 @@ export class Node {
     return lacksEntry(this.data, entry);
   }
 
-  get leads(): boolean {
+  get isLeader(): boolean {
     return this.leader === this;
   }
 
@@ -117,10 +117,10 @@ export class Node {
 
   /** True if the node has followed a recovery, and lacks its log entry. Raft is in repair mode then. */
   get awaitsRecovery(): boolean {
-    return awaitedRecovery(this.lineage, endOf(this.data)) !== undefined;
+    return missingRecoveryEntry(this.lineage, endOf(this.data)) !== undefined;
   }
 
-  get notice(): Notice {
+  get notice(): PeerLeaderNotice {
     const { id: sender, lineage, machine, data, leader } = this;
     const { name, lastReview, flags, disk } = machine;
     const writes = { isUnused: this.isUnused } as ReviewInput["writes"];
@@ -201,13 +201,13 @@ export class Node {
       origin!.voters.add(voter.id);
     }
     check(
-      !origin!.isSound || includes(lastEntry(data).writes, origin!.acknowledged),
+      !origin!.hasRaftGuarantees || includesWrites(lastEntry(data).writes, origin!.acknowledged),
       () => `${this.machine.name} leads without an acknowledged write`,
     );
     this.leader = this;
     this.#ticksWithoutQuorum = 0;
     this.#contradictedTicks = 0;
-    this.#health.forget();
+    this.#health.reset();
     data.log = [...data.log, { ...lastEntry(data), term }];
     this.machine.world.recordEvent(`${this.machine.name} leads ${origin!.name} in term ${term}`);
     this.lead();
@@ -225,7 +225,7 @@ export class Node {
       return void (this.leader = undefined);
     data.ledAt = world.now;
     this.#recordHealth(followers);
-    const healingStep = nextStep(this.#situation());
+    const healingStep = nextHealStep(this.#situation());
     const unpublished = [this, ...followers].find(
       (node) => this.#member(node.id) !== undefined && !isPublished(node.#publication(), this.membership),
     );
@@ -245,7 +245,7 @@ export class Node {
     }
     if (!this.#isQuorum([this, ...followers.filter((peer) => peer.#follow(this))])) return;
     check(
-      !data.origin!.isSound || includes(lastEntry(data).writes, data.origin!.acknowledged),
+      !data.origin!.hasRaftGuarantees || includesWrites(lastEntry(data).writes, data.origin!.acknowledged),
       () => `${this.machine.name} commits beside another leader`,
     );
     data.commit = data.log.length;
@@ -272,7 +272,7 @@ export class Node {
       (peer) => peer.machine.node === peer && this.membership.configuration.incoming.includes(peer.id),
     );
     this.#preferred ??= new PreferredLeader(placement.leaderPriority, LIMITS.stableAfterMs);
-    const chosen = this.#preferred.takeSuccessor(
+    const chosen = this.#preferred.takeTransferTarget(
       voters.map(({ id, machine }) => ({
         id,
         priority: machine.placement.leaderPriority,
@@ -287,7 +287,7 @@ export class Node {
   propose(change: MembershipChange): boolean {
     const { data, machine } = this;
     const isSettled = lastEntry(data).membership === this.membership && lastAppliedEntry(data).term === data.term;
-    const membership = isSettled ? changed(this.membership, change) : undefined;
+    const membership = isSettled ? tryChangeMembership(this.membership, change) : undefined;
     if (membership === undefined) return false;
     data.log = [...data.log, { ...lastEntry(data), term: data.term, membership }];
     machine.world.recordEvent(`${machine.name} proposes`, change);
@@ -300,16 +300,16 @@ export class Node {
    * @returns Whether it was committed.
    */
   command(change: MembershipChange): boolean {
-    if (!this.leads || !this.propose(change)) return false;
+    if (!this.isLeader || !this.propose(change)) return false;
     this.lead();
     return this.data.commit === this.data.log.length;
   }
 
   /** Answers an applicant as the leader. */
-  judge({ name, url }: NodeMachine, request: AdmissionRequest, isTrial: boolean): Verdict {
-    if (!this.leads) return { kind: "wait", why: "the leader has changed" };
+  judge({ name, url }: NodeMachine, request: AdmissionRequest, isTrial: boolean): AdmissionVerdict {
+    if (!this.isLeader) return { kind: "wait", why: "the leader has changed" };
     const applicant = toApplicant({ name, peerUrls: [url], clientUrls: [url], natsUrl: [] }, request);
-    const outcome = judgeRequest({ kind: "admit", applicant, isTrial }, this.#situation());
+    const outcome = evaluateHealRequest({ kind: "admit", applicant, isTrial }, this.#situation());
     if (outcome.kind !== "step") return outcome;
     this.propose(outcome.change);
     return { kind: "wait", why: outcome.text };
@@ -335,7 +335,7 @@ export class Node {
     return true;
   }
 
-  #isContradictedBy(log: Data["log"]): boolean {
+  #isContradictedBy(log: NodeData["log"]): boolean {
     const { commit } = this.data;
     return commit > 0 && log[commit - 1]?.term !== lastAppliedEntry(this.data).term;
   }
@@ -352,7 +352,7 @@ export class Node {
     return this.membership.members.find((member) => member.id === id);
   }
 
-  #isAheadOf(other: Data): boolean {
+  #isAheadOf(other: NodeData): boolean {
     return (lastEntry(this.data).term - lastEntry(other).term || this.data.log.length - other.log.length) > 0;
   }
 
@@ -392,19 +392,19 @@ export class Node {
         report,
         isActive,
         isStalled: node?.isStalled,
-        isSound: isActive,
+        isConsistent: isActive,
       };
     });
     const { now } = this.machine.world;
-    this.#health.recordSurvey({ sightings, beganAt: now, endedAt: now, applied: this.data.commit });
+    this.#health.recordSurvey({ observations: sightings, beganAt: now, endedAt: now, applied: this.data.commit });
   }
 
-  #situation(): Situation {
+  #situation(): HealInput {
     const { machine, membership, lineage, data } = this;
     const admitsNoOthers = !machine.flags.autoHeal && lineage.ancestors.every(({ isFailover }) => isFailover);
     return {
       ...{ membership, isDisputed: false, now: machine.world.now, limits: { ...LIMITS, admitsNoOthers } },
-      copy: { lineage, last: endOf(data), lacks: (entry) => this.lacks(entry) },
+      copy: { lineage, last: endOf(data), lacksEntry: (entry) => this.lacks(entry) },
       healthOf: (member) => this.#health.healthOf(member),
     };
   }
@@ -420,7 +420,7 @@ export class Node {
       requestedRole: machine.flags.requestedRole,
     };
     const verdict = this.peers()
-      .find(({ leads }) => leads)
+      .find(({ isLeader: leads }) => leads)
       ?.judge(machine, request, true);
     if (verdict?.kind === "granted") this.#retire({ state: "removed" });
     else if (verdict?.kind === "refused") machine.end({ kind: "removed" });
@@ -434,11 +434,11 @@ export class Node {
   }
 }
 
-export function lacksEntry(data: Data, entry: LogEnd): boolean {
-  return lacks(toLogView(data), entry as EntryId);
+export function lacksEntry(data: NodeData, entry: LogEnd): boolean {
+  return logLacksEntry(toLogView(data), entry as EntryId);
 }
 
-function toLogView({ log, compacted: index = 0 }: Data): Parameters<typeof lacks>[0] {
+function toLogView({ log, compacted: index = 0 }: NodeData): Parameters<typeof logLacksEntry>[0] {
   const contains = (entry: EntryId): boolean => log[entry.index - 1]?.term === entry.term;
-  return { compacted: { index, term: log[index - 1]?.term ?? 0 }, contains } as Parameters<typeof lacks>[0];
+  return { compacted: { index, term: log[index - 1]?.term ?? 0 }, contains } as Parameters<typeof logLacksEntry>[0];
 }

@@ -10,11 +10,11 @@ import {
   planRecovery,
   recoveredMemberUrls,
   type NewClusterPlan,
-  type Plan,
+  type RecoveryPlan,
   type RecoveryDirectory,
   type RecoveryInput,
   type RecoveryOptions,
-  type RecoveryQuestion,
+  type RecoveryQuery,
   type RecoveryRefusal,
   type RecoveryStep,
   type Survey,
@@ -22,25 +22,25 @@ import {
 } from "@quorate/lifecycle";
 import { ancestorsAfterRecovery, KEEP_GRACE_MS, type Ancestor } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
-import { quarantining } from "./copies";
+import { withDataQuarantined } from "./copies";
 import { lastAppliedEntry, endOf, firstEntry, lastEntry } from "./data";
 import { checkChoice, checkRecoveryIntent, checkWitnessFinding } from "./loss-check";
 import type { Machine } from "./machine";
-import { clusterNameOf, localCopies, surveyFrom, type SurveyWithHolders } from "./survey";
+import { clusterNameOf, localCopies, surveyFrom, type SurveyWithCopies } from "./survey";
 
-type CopiesByDescription = SurveyWithHolders["holders"];
+type CopiesByDescription = SurveyWithCopies["dataCopies"];
 
 /** What the command waits for: the operator at the prompt, or the time of its second check of the members or the witness. */
 export type Pause = "prompt" | "laterSurvey" | "laterWitness";
 
-const UNREAD_BACKUP = { name: BACKUP, why: "its store is down", need: "Make the store readable." };
+const UNREAD_BACKUP = { name: BACKUP, why: "its store is down", howToRead: "Make the store readable." };
 
 /** One run of `quorate recover`. It pauses where the command waits, so that accidents can happen meanwhile. */
 export class RecoverCommand {
-  #progress: Pick<RecoveryInput, "responses" | "confirmed"> = { responses: {} };
+  #progress: Pick<RecoveryInput, "responses" | "confirmedPlan"> = { responses: {} };
   readonly #copiesBySurvey = new Map<Survey, CopiesByDescription>();
   /** The question that is answered after the pause. */
-  #delayedQuestion: RecoveryQuestion | undefined;
+  #delayedQuestion: RecoveryQuery | undefined;
   readonly #startedAt: number;
 
   constructor(
@@ -71,15 +71,15 @@ export class RecoverCommand {
       });
       switch (step.kind) {
         case "ask":
-          if (step.question.about === "laterSurvey" || step.question.about === "laterWitness") {
-            this.#delayedQuestion = step.question;
-            return step.question.about;
+          if (step.query.about === "laterSurvey" || step.query.about === "laterWitness") {
+            this.#delayedQuestion = step.query;
+            return step.query.about;
           }
-          this.#respond(step.question);
+          this.#respond(step.query);
           break;
         case "confirm":
           this.#check(step.plan);
-          this.#progress = { responses: {}, confirmed: step.plan };
+          this.#progress = { responses: {}, confirmedPlan: step.plan };
           return "prompt";
         case "order":
           return void this.#storeIntent(step.plan);
@@ -93,7 +93,7 @@ export class RecoverCommand {
     }
   }
 
-  #respond(question: RecoveryQuestion): void {
+  #respond(question: RecoveryQuery): void {
     const response = "survey" in question ? readWitness(this.machine, question.survey) : this.#survey();
     this.#progress = { ...this.#progress, responses: { ...this.#progress.responses, [question.about]: response } };
   }
@@ -101,7 +101,7 @@ export class RecoverCommand {
   #survey(): Survey {
     const local = localCopies(this.machine);
     const readable = local.filter(({ kind }) => this.canReadBackup || kind !== "backup");
-    const { survey: readableSurvey, holders } = surveyFrom(this.machine, readable);
+    const { survey: readableSurvey, dataCopies: holders } = surveyFrom(this.machine, readable);
     const unread = readable.length < local.length ? [UNREAD_BACKUP] : [];
     const survey = { ...readableSurvey, gaps: [...readableSurvey.gaps, ...unread] };
     this.#copiesBySurvey.set(survey, holders);
@@ -112,7 +112,7 @@ export class RecoverCommand {
     return this.options.use === undefined && this.options.keep !== true;
   }
 
-  #check(plan: Plan): void {
+  #check(plan: RecoveryPlan): void {
     // After a wait the disks are no longer those of the survey. `checkRecoveryIntent` checks such a plan.
     if (plan.kind === "keep-side" || this.machine.world.now > this.#startedAt) return;
     const holders = this.#copiesBySurvey.get(plan.survey)!;
@@ -120,7 +120,7 @@ export class RecoverCommand {
     checkWitnessFinding(plan, holders.get(plan.chosen)!);
   }
 
-  #storeIntent(plan: Plan): void {
+  #storeIntent(plan: RecoveryPlan): void {
     const { machine } = this;
     const { world, disk } = machine;
     if (plan.otherSide !== undefined) confirmLossOfSide(machine, plan.otherSide);
@@ -133,7 +133,7 @@ export class RecoverCommand {
     if (this.#isDefault) checkRecoveryIntent(machine, plan, holders.get(plan.chosen)!, this.#startedAt);
     if (plan.isInPlace) storeInPlaceIntent(machine, plan, holders);
     else stageRestore(machine, plan, holders);
-    if (plan.clone === undefined) world.objects.delete(machine, plan.survey.witnessObjects ?? []);
+    if (plan.clone === undefined) world.witnessStore.delete(machine, plan.survey.witnessObjects ?? []);
   }
 }
 
@@ -185,7 +185,7 @@ function toRecoveryDirectory({ name, disk, node, world, flags }: Machine): Recov
   return {
     path: name,
     record: disk.record,
-    ids: disk.data ?? flags.givenIds,
+    ids: disk.data ?? flags.explicitIds,
     isSeparateNode: world.isSeparateNode,
     isRunning: node !== undefined,
     hasUnfinishedRecovery: (disk.stagedRestore ?? disk.inPlaceIntent) !== undefined,
@@ -194,7 +194,7 @@ function toRecoveryDirectory({ name, disk, node, world, flags }: Machine): Recov
 }
 
 function readWitness(machine: Machine, { witnessObjects = [] }: Survey): WitnessReading {
-  const { objects } = machine.world;
+  const { witnessStore: objects } = machine.world;
   if (objects.faults.get(machine) === "down") return { objects: witnessObjects.map(() => "down"), notes: [] };
   return {
     objects: witnessObjects.map((object) => objects.read(object)),
@@ -242,7 +242,7 @@ function stageRestore(machine: Machine, plan: NewClusterPlan, holders: CopiesByD
   world.recordEvent(`${name} is recovered from ${chosen.name} as ${origin.name}`);
   disk.stagedRestore = {
     data: { ...ids, origin, term: 1, commit: 1, starts: 0, log },
-    quarantined: quarantining(disk),
+    quarantined: withDataQuarantined(disk),
     record: {
       ...NO_RECORD,
       identity: { ...ids, name, cluster: clusterNameOf(machine), origin: "founder", hasRun: true, peers: [] },

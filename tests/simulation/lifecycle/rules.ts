@@ -1,7 +1,7 @@
 import { mayBeClone, storedRecoveryIntent, type MemberRecord } from "@quorate/lifecycle";
 import { isSameCluster, supersedes, type Lineage } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
-import { lastAppliedEntry, includes, lastEntry, type Origin } from "./data";
+import { lastAppliedEntry, includesWrites, lastEntry, type Origin } from "./data";
 import type { Node, NodeMachine } from "./node";
 import { check } from "./violation";
 
@@ -16,7 +16,7 @@ export function checkBootstrap(initialMember: NodeMachine, { agreement }: Member
   const existingMember =
     [
       ...world.network.callersOf(initialMember),
-      ...flags.givenPeers.flatMap((url) => world.network.reach(initialMember, url) ?? []),
+      ...flags.seedPeerUrls.flatMap((url) => world.network.reach(initialMember, url) ?? []),
     ].find(({ node, flags: { cluster } }) => node !== undefined && cluster === flags.cluster) ??
     seenMachines.find(hasOnlyCopy);
   check(existingMember === undefined, () => `${name} begins an empty cluster beside ${existingMember!.name}`);
@@ -28,7 +28,7 @@ export function checkFirstStart(machine: NodeMachine, memberId: MemberId, lineag
   const peersThatKnowIt = machine
     .linkedNodes()
     .filter((node) => isSameCluster(node.lineage, lineage) && node.data.origin?.voters.has(memberId));
-  for (const { membership, machine: other } of peersThatKnowIt.filter(({ data }) => data.origin!.isSound)) {
+  for (const { membership, machine: other } of peersThatKnowIt.filter(({ data }) => data.origin!.hasRaftGuarantees)) {
     const hasPublished = membership.members.some(
       ({ id, clientUrls }) => id === memberId && clientUrls.length > 0,
     );
@@ -38,7 +38,7 @@ export function checkFirstStart(machine: NodeMachine, memberId: MemberId, lineag
       () => `${machine.name} votes again without its data, although ${other.name} knows better`,
     );
   }
-  for (const { data } of peersThatKnowIt) data.origin!.isSound = false;
+  for (const { data } of peersThatKnowIt) data.origin!.hasRaftGuarantees = false;
 }
 
 /**
@@ -53,9 +53,9 @@ export function checkQuarantine({ disk, name, world }: NodeMachine, admitting: N
   const { origin } = data;
   const extraWrites = record.retirement.state === "none" ? undefined : record.retirement.extraWrites;
   if (!isYielding) {
-    const isKept = includes(lastEntry(admitting.data).writes, lastAppliedEntry(data).writes);
+    const isKept = includesWrites(lastEntry(admitting.data).writes, lastAppliedEntry(data).writes);
     // The terms of compacted entries are gone, so the leader can't tell which of two entries at such an index it has.
-    const isUnknowable = !origin.isSound && data.commit < (admitting.data.compacted ?? 0);
+    const isUnknowable = !origin.hasRaftGuarantees && data.commit < (admitting.data.compacted ?? 0);
     check(
       isKept || isUnknowable || extraWrites !== undefined,
       () => `${name} sets aside writes that its leader lacks, and doesn't say so`,
@@ -75,9 +75,9 @@ export function checkQuarantine({ disk, name, world }: NodeMachine, admitting: N
     origin.inPlace !== undefined || survivingStates.length > 1,
     () => `${name} gives way, but nobody has recovered ${origin.name}`,
   );
-  const isSound = origin.isSound && admitting.data.origin!.isSound;
+  const isSound = origin.hasRaftGuarantees && admitting.data.origin!.hasRaftGuarantees;
   check(
-    extraWrites !== undefined || !isSound || survivingStates.some(({ writes }) => includes(writes, own)),
+    extraWrites !== undefined || !isSound || survivingStates.some(({ writes }) => includesWrites(writes, own)),
     () => `${name} sets aside writes that the recovered cluster lacks, and doesn't say so`,
   );
 }
@@ -92,8 +92,8 @@ export function checkYieldLosesNothing(
 ): void {
   const intent = storedRecoveryIntent(record);
   const origin = data?.origin;
-  if (origin?.isSound !== true || corruption !== undefined) return;
-  const until = Math.max(-1, ...world.confirmed.flatMap((loss) => (loss.origin === origin ? loss.until : [])));
+  if (origin?.hasRaftGuarantees !== true || corruption !== undefined) return;
+  const until = Math.max(-1, ...world.confirmedLosses.flatMap((loss) => (loss.origin === origin ? loss.until : [])));
   const initialWrites = (cluster: Origin | undefined): bigint =>
     world.recoveries.find((recovery) => recovery.origin === cluster)?.writes ?? 0n;
   const elsewhere = initialWrites(origin) | initialWrites(intent && world.originsOf(intent.lineage)[0]);
@@ -122,8 +122,8 @@ export function checkReadiness(nodes: readonly Node[]): void {
 
 /** Checks that, once the members have settled, no cluster keeps serving beside a successor that has reported writes of its own to it. */
 export function checkOneSideServes(nodes: readonly Node[]): void {
-  for (const { machine, data, leads } of nodes) {
-    const own = machine.lastReview.tells?.report;
+  for (const { machine, data, isLeader: leads } of nodes) {
+    const own = machine.lastReview.outgoingReport?.report;
     if (!leads || own?.state !== "outlived") continue;
     const receivedReports = [
       ...machine.linkedNodes().flatMap(({ notice }) => notice.sideReport ?? []),
@@ -141,12 +141,12 @@ export function checkOneSideServes(nodes: readonly Node[]): void {
 const REPORT_MS = 20_000;
 
 /** Checks that two clusters that see each other are reported on both sides. */
-export class MeetingCheck {
+export class RivalReportCheck {
   /** Since when a member has met another cluster without a report. */
   #since = new Map<Node, number>();
 
   check(nodes: readonly Node[], { now, network }: NodeMachine["world"]): void {
-    if (nodes.filter(({ leads }) => leads).length < 2) return this.#since.clear();
+    if (nodes.filter(({ isLeader: leads }) => leads).length < 2) return this.#since.clear();
     const led = nodes.filter(({ leader, data }) => leader !== undefined && data.origin !== undefined);
     const meet = (node: Node, other: Node): boolean =>
       node.data.origin !== other.data.origin &&
@@ -192,12 +192,12 @@ export class YieldCheck {
 const UNREACHED_MS = 6000;
 
 /** A member that has a leader is ready. So its gateway must reach that leader, which it does through the brokers. */
-export class ReachCheck {
+export class LeaderReachabilityCheck {
   #since = new Map<Node, number>();
 
   check(nodes: readonly Node[], { now }: NodeMachine["world"]): void {
     const cut = nodes.filter(
-      ({ leads, leader, machine }) => !leads && leader && !machine.linkedNodes().includes(leader),
+      ({ isLeader: leads, leader, machine }) => !leads && leader && !machine.linkedNodes().includes(leader),
     );
     if (cut.length + this.#since.size > 0)
       this.#since = new Map(cut.map((node) => [node, this.#since.get(node) ?? now]));

@@ -14,7 +14,7 @@ const isLearner = ({ id, membership }: Node): boolean => membership.configuratio
  *
  * @throws {Violation}
  */
-export async function runLife(
+export async function runLifecycleSeed(
   seed: number,
   trace?: (line: string, details?: object) => void,
   topology?: Topology,
@@ -40,11 +40,11 @@ export async function runLife(
     let ticks = awaitsLearner ? 8 : randomPick(world.prng, [0, 1, 1, 2, 5, 12]);
     for (; ticks > 0 && !(awaitsLearner && world.nodes.some(isLearner)); ticks -= 1) await accidents.tick();
     if (hasOperator && randomChance(world.prng, operatorChance)) await nextOperator().act(accidents.machines);
-    else accidents.happen();
+    else accidents.injectNext();
   }
   for (let ticks = accidents.hasStaging ? 30 : 0; ticks > 0; ticks -= 1) await accidents.tick();
   world.recordEvent("THE ACCIDENTS STOP");
   accidents.end();
   await followAdvice(world);
-  if (hasWitness) await witness.checkReserve();
+  if (hasWitness) await witness.checkFaultTolerance();
 }

@@ -3,7 +3,7 @@ import { inspect } from "node:util";
 import { Command, Option } from "commander";
 import { failsRun, SeedRange, withSeedFlags, type SeedFlags } from "../seed-range";
 import { FIRST_SEED_WITH_SLOW_RECOVERY, TOPOLOGIES, type Topology } from "./chronicle";
-import { runLife } from "./run-life";
+import { runLifecycleSeed } from "./run-life";
 
 /** How many seeds are printed for each kind of failure. */
 const SHOWN_SEEDS = 5;
@@ -28,7 +28,7 @@ async function main(): Promise<void> {
   for (let seed = range.take(); seed !== undefined; seed = range.take()) {
     const topology = options.topology ?? TOPOLOGIES[seed % TOPOLOGIES.length]!;
     played += 1;
-    await runLife(seed, isSingle ? trace : undefined, topology).catch((error: Error) => {
+    await runLifecycleSeed(seed, isSingle ? trace : undefined, topology).catch((error: Error) => {
       const kind = error.message.replace(/\d+/g, "N").slice(0, 60);
       failures.set(kind, (failures.get(kind) ?? 0) + 1);
       if (failures.get(kind)! > SHOWN_SEEDS) return;

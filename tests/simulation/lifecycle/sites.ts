@@ -1,9 +1,9 @@
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { withRecoveryIntent, createSourceIntent, storedRecoveryIntent } from "@quorate/lifecycle";
 import { isVoter } from "@quorate/quorum";
-import { judgeFailover } from "../../../services/raft-node/src/sites/failover-rules";
-import { judgeSwitch, type SiteSurvey } from "../../../services/raft-node/src/sites/site-rules";
-import { lastAppliedEntry, endOf, includes, lastEntry, storeRecord } from "./data";
+import { planFailover } from "../../../services/raft-node/src/sites/failover-rules";
+import { planSwitch, type SiteSurvey } from "../../../services/raft-node/src/sites/site-rules";
+import { lastAppliedEntry, endOf, includesWrites, lastEntry, storeRecord } from "./data";
 import { addedFlags, contactFlags } from "./flags";
 import type { Machine } from "./machine";
 import type { Node } from "./node";
@@ -27,7 +27,7 @@ export class SiteOperator {
       const [leader] = world.leaders;
       if (leader === undefined) return;
       const id = world.nextId();
-      const joins = world.autoHeal && !world.givesIds;
+      const joins = world.autoHeal && !world.hasIdsInFlags;
       const machine = world.addMachine(
         joins
           ? { mustJoin: true, requestedRole: "standby", ...contactFlags(leader.machine) }
@@ -59,7 +59,7 @@ export class SiteOperator {
       for (const machine of machines) machine.start();
       return await this.#advance(randomPick(prng, [0, 20]));
     }
-    if (action === "switch") return this.#switch(site, machines.find(({ node }) => node?.leads)?.node);
+    if (action === "switch") return this.#switch(site, machines.find(({ node }) => node?.isLeader)?.node);
     if (action === "kill") for (const other of others) other.end();
     if (action === "cut") world.network.separate(siteMachines, others);
     await this.#advance(randomPick(prng, [1, 5]));
@@ -76,7 +76,7 @@ export class SiteOperator {
   }
 
   #switch(site: string, leader: Node | undefined): void {
-    const plan = leader && judgeSwitch(site, surveySites(leader), 0);
+    const plan = leader && planSwitch(site, surveySites(leader), 0);
     if (plan !== undefined && "change" in plan) leader!.propose(plan.change);
   }
 
@@ -94,18 +94,18 @@ export function failOver(
 ): Machine | undefined {
   if (queried === undefined || queried.isFenced) return undefined;
   const survey = surveySites(queried);
-  const plan = judgeFailover({ site, dryRun: false }, survey, world.now);
+  const plan = planFailover({ site, dryRun: false }, survey, world.now);
   if ("refusal" in plan) return void world.recordEvent(plan.refusal);
   const responsive = [queried, ...queried.peers()];
   const { data, lineage } = responsive.find(({ id }) => id === plan.sourceId)!;
   check(
     plan.sites === undefined ||
-      !data.origin!.isSound ||
+      !data.origin!.hasRaftGuarantees ||
       responsive.every(
         ({ id, isStalled, data: other }) =>
           isStalled ||
           !isVoter(queried.membership.configuration, id) ||
-          includes(lastEntry(data).writes, lastEntry(other).writes & data.origin!.acknowledged),
+          includesWrites(lastEntry(data).writes, lastEntry(other).writes & data.origin!.acknowledged),
       ),
     () => "a failover drops acknowledged writes of a voter that answers",
   );

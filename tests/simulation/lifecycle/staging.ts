@@ -21,13 +21,13 @@ export class Staging {
     const source = originals[0]!.disk.data!.origin!;
     const origin = world.newOrigin("copied");
     origin.acknowledged = source.acknowledged;
-    origin.isSound = source.isSound;
+    origin.hasRaftGuarantees = source.hasRaftGuarantees;
     const givenPeers = originals.map(({ url }) => `${url}.staging`);
     // An operator who declares a copy to be the moved member accepts that it yields to each recovery of its cluster.
-    if (world.callsCopiesMoved) world.confirmLoss([origin], Infinity);
+    if (world.declaresCopiesMoved) world.confirmLoss([origin], Infinity);
     this.machines = originals.map(({ flags, disk, url }, index) => {
-      const movedFrom = world.callsCopiesMoved ? url : undefined;
-      const copy = world.addMachine({ ...flags, givenPeers, movedFrom, forceNewCluster: false }, givenPeers[index]);
+      const movedFrom = world.declaresCopiesMoved ? url : undefined;
+      const copy = world.addMachine({ ...flags, seedPeerUrls: givenPeers, movedFrom, forceNewCluster: false }, givenPeers[index]);
       copy.disk = {
         ...copyDisk(disk),
         data: { ...disk.data!, origin },
@@ -60,7 +60,7 @@ export class Staging {
       ? (this.#servingSince ?? now)
       : undefined;
     const isAnyRunning = this.machines.some(({ node }) => node !== undefined);
-    const neverServes = !this.world.callsCopiesMoved && !isAnyRunning;
+    const neverServes = !this.world.declaresCopiesMoved && !isAnyRunning;
     if (neverServes || now - (this.#servingSince ?? now) >= ISOLATION_MS) network.join();
   }
 

@@ -1,6 +1,6 @@
 import {
   ACTIVE_RECORD,
-  afterRecovery,
+  recordAfterRecovery,
   describeWait,
   findObstacle,
   markActive,
@@ -14,9 +14,9 @@ import {
   type DiskState,
   type MemberList,
   type MemberRecord,
-  type Network,
+  type BrokerNetwork,
   type QuarantinedPart,
-  type Question,
+  type HostQuery,
   type Step,
   type TakeoverOutcome,
   type UnfinishedWork,
@@ -28,21 +28,21 @@ import { roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { isLearner } from "@quorate/state-machine";
 import { runHistoryFromReports } from "../../../services/raft-node/src/healing/ask-leader";
-import { whoHasRun } from "../../../services/raft-node/src/healing/heal-rules";
+import { hasRunByMember } from "../../../services/raft-node/src/healing/heal-rules";
 import type { LifecycleHost } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
-import { quarantining } from "./copies";
+import { withDataQuarantined } from "./copies";
 import { lastAppliedEntry, endOf, lastEntry, storeRecord } from "./data";
 import { CLUSTER } from "./flags";
 import { lacksEntry, type Node, type NodeMachine } from "./node";
 import { checkRecordFiles } from "./record-files";
 import { checkFirstStart, checkBootstrap, checkYieldLosesNothing, checkQuarantine } from "./rules";
-import { continueData } from "./continue-data";
+import { applyInPlaceRecovery } from "./continue-data";
 import { check } from "./violation";
 
 /** The machine of a starting member. */
 export interface HostMachine extends NodeMachine {
   wait: WaitDescription | undefined;
-  readonly target: QueryResponses["backups"];
+  readonly backupListing: QueryResponses["backups"];
   readonly initialBackup: QueryResponses["initialBackup"];
   serverInfos(urls: readonly string[]): QueryResponses["serverInfos"];
   callers(): QueryResponses["callers"];
@@ -54,11 +54,11 @@ export class Killed extends Error {}
 
 /** A start that takes more steps than this without a wait is in an endless loop. */
 const STEPS_MAX = 100;
-const ONLY_FOR_MEMBERS: readonly Question["about"][] = ["greetings", "callers", "members"];
+const ONLY_FOR_MEMBERS: readonly HostQuery["about"][] = ["greetings", "callers", "members"];
 
 /** The disk and the network of one starting process, for the real executor. */
 export class StartHost implements LifecycleHost {
-  network: Network | undefined;
+  network: BrokerNetwork | undefined;
   /** When the process connected its broker. A broker that was connected in this tick has no incoming connections yet. */
   connectedAt: number | undefined;
   /** The id of the initial member as which this process responds, once it has queried the others. */
@@ -68,9 +68,9 @@ export class StartHost implements LifecycleHost {
   /** The process is killed after this many more changes. */
   changesLeft = Infinity;
   /** The machines whose members this process has received notices from. */
-  readonly met = new Set<NodeMachine>();
+  readonly seenMachines = new Set<NodeMachine>();
   /** The peer URLs that its broker has been told to dial since its start, while the member was cautious. */
-  readonly called = new Set<string>();
+  readonly dialedUrls = new Set<string>();
   /** The result of its last listing of the backup target. */
   backups: QueryResponses["backups"] | undefined;
   initialBackup: QueryResponses["initialBackup"] | undefined;
@@ -92,7 +92,7 @@ export class StartHost implements LifecycleHost {
   flags(): Flags {
     const { flags, world } = this.machine;
     // Nobody can call before the first cluster. Without that wait, more of the accidents meet a cluster that runs.
-    return world.origins.length === 0 && flags.initialMembers.length > 1 ? { ...flags, callWaitMs: 0 } : flags;
+    return world.origins.length === 0 && flags.initialMembers.length > 1 ? { ...flags, incomingWaitMs: 0 } : flags;
   }
 
   readDirectory(): DiskState {
@@ -122,7 +122,7 @@ export class StartHost implements LifecycleHost {
     return { directoryId: `d${id}`, memberId: id, clusterId: { renamed: 2n * id, separated: 2n * id + 1n } };
   }
 
-  query(question: Question): Promise<Partial<QueryResponses>> {
+  query(question: HostQuery): Promise<Partial<QueryResponses>> {
     return Promise.resolve(this.#respond(question));
   }
 
@@ -134,7 +134,7 @@ export class StartHost implements LifecycleHost {
     return this.#afterChange(`finishes ${work}`);
   }
 
-  connect(network: Network): Promise<void> {
+  connect(network: BrokerNetwork): Promise<void> {
     this.#disconnect();
     this.network = network;
     this.connectedAt = this.machine.world.now;
@@ -149,7 +149,7 @@ export class StartHost implements LifecycleHost {
     const isFollowing =
       storedRecoveryIntent(record)?.isSource === false && disk.record.recovery.state !== "applying";
     if (isRetiring || isFollowing) checkYieldLosesNothing(this.machine, record);
-    if (record.agreement !== disk.record.agreement) checkBootstrap(this.machine, record, [...this.met]);
+    if (record.agreement !== disk.record.agreement) checkBootstrap(this.machine, record, [...this.seenMachines]);
     storeRecord(disk, record, formerId);
     await this.#afterChange("writes", record);
   }
@@ -171,7 +171,7 @@ export class StartHost implements LifecycleHost {
             cancellation: cancellation.state === "cancelled" ? cancellation : NO_RECORD.cancellation,
             identity: part === "data" ? identity : undefined,
           };
-      const quarantined = quarantining(machine.disk);
+      const quarantined = withDataQuarantined(machine.disk);
       machine.disk.record = record;
       machine.disk.quarantined = quarantined;
       machine.disk.data = undefined;
@@ -225,9 +225,9 @@ export class StartHost implements LifecycleHost {
     const obstacle = findObstacle(intent, disk, disk.data === undefined ? "unreadable" : this.#logEnd());
     if (obstacle === undefined) {
       const formerId = disk.data!.clusterId;
-      continueData(this.machine, intent);
+      applyInPlaceRecovery(this.machine, intent);
       await this.#afterChange("continues its log");
-      await this.write(afterRecovery(disk.record, intent), formerId);
+      await this.write(recordAfterRecovery(disk.record, intent), formerId);
     }
     if (stored === undefined) disk.inPlaceIntent = undefined;
     else storeRecord(disk, withoutRecoveryIntent(disk.record));
@@ -248,7 +248,7 @@ export class StartHost implements LifecycleHost {
   /** Like the real one, it removes the record before the restored directory takes its place. */
   async #restoreInitialBackup(): Promise<void> {
     const { disk, world, flags } = this.machine;
-    const { name, cluster, givenPeers: peers } = flags;
+    const { name, cluster, seedPeerUrls: peers } = flags;
     const { record } = disk;
     check(disk.data === undefined, () => `${name} restores a backup over its data`);
     const memberId = flags.initialMembers.find((initialMember) => initialMember.name === name)!.id as MemberId;
@@ -263,7 +263,7 @@ export class StartHost implements LifecycleHost {
     await this.#afterChange("restores the initial backup");
   }
 
-  #respond(question: Question): Partial<QueryResponses> {
+  #respond(question: HostQuery): Partial<QueryResponses> {
     const { machine } = this;
     check(
       !machine.world.isSeparateNode || !ONLY_FOR_MEMBERS.includes(question.about),
@@ -281,10 +281,10 @@ export class StartHost implements LifecycleHost {
           initialMembers: machine.queryInitialMembers(machine.flags.initialMembers.filter(({ id }) => id !== question.self)),
         };
       case "notices":
-        for (const node of machine.linkedNodes()) this.met.add(node.machine);
+        for (const node of machine.linkedNodes()) this.seenMachines.add(node.machine);
         return { notices: machine.linkedNodes().map(({ notice }) => notice) };
       case "members": {
-        const nodeWithLeader = machine.linkedNodes().find(({ leader }) => leader?.leads);
+        const nodeWithLeader = machine.linkedNodes().find(({ leader }) => leader?.isLeader);
         return { members: nodeWithLeader === undefined ? "unconfirmed" : toMemberList(nodeWithLeader.leader!) };
       }
       case "reports":
@@ -298,10 +298,10 @@ export class StartHost implements LifecycleHost {
           .linkedNodes()
           .filter(({ lineage }) => isSameCluster(lineage, question.clusterIdentity));
         return {
-          past: runHistoryFromReports(
+          runHistory: runHistoryFromReports(
             question.self,
             queried.map(({ membership, machine: { disk } }) => ({
-              hasRun: whoHasRun(membership),
+              hasRun: hasRunByMember(membership),
               founders: [...(disk.record.agreement?.directories.keys() ?? [])],
             })),
           ),
@@ -310,7 +310,7 @@ export class StartHost implements LifecycleHost {
       case "dryRun":
       case "admission": {
         const { about, leader, request } = question;
-        this.#admittingLeader = machine.linkedNodes().find(({ id, leads }) => id === leader.sender && leads);
+        this.#admittingLeader = machine.linkedNodes().find(({ id, isLeader: leads }) => id === leader.sender && leads);
         const verdict = this.#admittingLeader?.judge(machine, request, about === "dryRun") ?? NO_RESPONSE;
         return about === "dryRun" ? { dryRun: verdict } : { admission: { ...verdict, requestedId: request.id } };
       }
@@ -324,18 +324,18 @@ export class StartHost implements LifecycleHost {
         return { voters: voters.map(({ name, peerUrls }) => ({ name, peerUrls })) };
       }
       case "backups": {
-        const { target, world } = machine;
+        const { backupListing: target, world } = machine;
         this.backups = target.kind === "listed" ? { ...target, listedAt: world.now } : target;
         return { backups: this.backups };
       }
       case "initialBackup":
         return { initialBackup: (this.initialBackup = machine.initialBackup) };
       case "room":
-        return { room: { hindrance: undefined } };
+        return { diskSpace: { problem: undefined } };
     }
   }
 
-  #measure({ fromIndex, fork }: Extract<Question, { about: "ownData" }>): QueryResponses["ownData"] {
+  #measure({ fromIndex, fork }: Extract<HostQuery, { about: "ownData" }>): QueryResponses["ownData"] {
     const { data, corruption } = this.machine.disk;
     if (data === undefined || corruption !== undefined) return "unreadable";
     const isInLog = fromIndex !== undefined && fromIndex > (data.compacted ?? 0);
@@ -369,7 +369,7 @@ export class StartHost implements LifecycleHost {
   #afterChange(text: string, details?: object): Promise<void> {
     const { world, name } = this.machine;
     world.recordEvent(`${name} ${text}`, details);
-    world.network.changed();
+    world.network.invalidateCaches();
     this.changesLeft -= 1;
     return this.changesLeft > 0 ? Promise.resolve() : Promise.reject(new Killed());
   }

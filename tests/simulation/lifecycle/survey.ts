@@ -1,18 +1,18 @@
-import type { FoundData, Survey } from "@quorate/lifecycle";
+import type { SurveyedCopy, Survey } from "@quorate/lifecycle";
 import { compareLogEnds } from "@quorate/lineage";
 import { pickWitnessKeys, roleIn } from "@quorate/quorum";
 import { describeCopy, hasCopy, listQuarantined } from "./copies";
-import { endOf, lastEntry, type Holder } from "./data";
+import { endOf, lastEntry, type DataCopy } from "./data";
 import { Machine } from "./machine";
 
 /** A survey, and the disk behind each of its copies. */
-export interface SurveyWithHolders {
+export interface SurveyWithCopies {
   readonly survey: Survey;
-  readonly holders: ReadonlyMap<FoundData, Holder>;
+  readonly dataCopies: ReadonlyMap<SurveyedCopy, DataCopy>;
 }
 
 /** The copies that `quorate recover` can read on this machine. */
-export function localCopies(machine: Machine): Holder[] {
+export function localCopies(machine: Machine): DataCopy[] {
   const { backup } = machine.world;
   return [
     ...(hasCopy(machine) ? [machine] : []),
@@ -26,9 +26,9 @@ export function clusterNameOf({ disk, flags }: Machine): string {
 }
 
 /** @param local The copies that this machine can read. The first one names the members. */
-export function surveyFrom(machine: Machine, local: readonly Holder[]): SurveyWithHolders {
+export function surveyFrom(machine: Machine, local: readonly DataCopy[]): SurveyWithCopies {
   if (local.length === 0)
-    return { holders: new Map(), survey: { members: [], copies: [], gaps: [], led: undefined, running: [] } };
+    return { dataCopies: new Map(), survey: { members: [], copies: [], gaps: [], memberWithLeader: undefined, running: [] } };
   const own = local[0]!.disk.data!;
   const node = local[0] === machine ? machine.node : undefined;
   const listed = node?.membership ?? lastEntry(own).membership;
@@ -36,10 +36,10 @@ export function surveyFrom(machine: Machine, local: readonly Holder[]): SurveyWi
   const responsivePeers =
     node?.peers().filter(({ id, data }) => data.commit > 0 && listed.members.some((member) => member.id === id)) ??
     [];
-  const [fullest] = [...(node ? [node] : []), ...responsivePeers].sort((a, b) =>
+  const [mostUpToDate] = [...(node ? [node] : []), ...responsivePeers].sort((a, b) =>
     compareLogEnds(endOf(b.data), endOf(a.data)),
   );
-  const { members: all, configuration } = fullest?.membership ?? listed;
+  const { members: all, configuration } = mostUpToDate?.membership ?? listed;
   const members = all.map((member) => ({ ...member, role: roleIn(configuration, member.id) }));
   const joint = configuration.outgoing.length > 0 ? configuration : undefined;
   const others = [...listed.members, ...members]
@@ -59,12 +59,12 @@ export function surveyFrom(machine: Machine, local: readonly Holder[]): SurveyWi
   const led = nodes.find(({ leader }) => leader !== undefined)?.machine.name;
   const witnessObjects = Object.values(pickWitnessKeys(configuration));
   return {
-    holders,
-    survey: { members, joint, witnessObjects, copies, gaps, led, running: nodes.map(({ id }) => id) },
+    dataCopies: holders,
+    survey: { members, joint, witnessObjects, copies, gaps, memberWithLeader: led, running: nodes.map(({ id }) => id) },
   };
 }
 
-function describeForSurvey(dataCopy: Holder, directory: string | undefined): FoundData {
+function describeForSurvey(dataCopy: DataCopy, directory: string | undefined): SurveyedCopy {
   const stored = dataCopy.disk.data!.compacted === undefined ? "whole" : "compacted";
   const description = describeCopy(dataCopy, dataCopy instanceof Machine && dataCopy.node ? "running" : stored);
   // The model has no short logs. A corrupt state, too, keeps a log from going on in place.

@@ -1,12 +1,12 @@
 import { randomChance, randomInteger, type Prng } from "@quorate/base";
 import { objectAddress, type ProgressNote, type StoredObject } from "@quorate/witness";
 import type { StoreFault } from "../simulated-witness";
-import { includes } from "./data";
+import { includesWrites } from "./data";
 
 const SLOW_SECONDS_MAX = 6;
 
 /** The witness keys in all stores. Every cluster of a seed reaches them, also a copy for staging. */
-export class WitnessObjects {
+export class ModelledWitnessStore {
   /** The current fault of the store, by the machine that sees it. */
   readonly faults = new Map<object, StoreFault>();
   /** For each witness key, the writes that were acknowledged more than one interval of witness notes ago. No claim may lose them. */
@@ -41,7 +41,7 @@ export class WitnessObjects {
     const notes = this.#notes.get(witnessKey) ?? this.#notes.set(witnessKey, new Map()).get(witnessKey)!;
     // A majority of old disks has elected this leader, or a clone or a copy replaces the note of its original. Notes can't help then.
     const replacesOther = (notes.get(note.member)?.machine ?? machine) !== machine;
-    if ((isLeader || replacesOther) && !includes(writes, this.protectedWrites.get(witnessKey) ?? 0n))
+    if ((isLeader || replacesOther) && !includesWrites(writes, this.protectedWrites.get(witnessKey) ?? 0n))
       this.protectedWrites.delete(witnessKey);
     notes.set(note.member, { note, machine });
   }

@@ -20,7 +20,7 @@ export class WitnessOperator {
   /** @param machines Those of the operator's own cluster, without copies for staging. */
   async act(machines: readonly Machine[]): Promise<void> {
     const { world } = this;
-    const { prng, objects, network } = world;
+    const { prng, witnessStore: objects, network } = world;
     const action = randomPick(prng, ACTIONS);
     const half = this.#pickHalf(machines);
     world.recordEvent(`WITNESS ${action}, with the half ${half.map(({ name }) => name).join()}`);
@@ -51,7 +51,7 @@ export class WitnessOperator {
   }
 
   /** Checks that a fully healthy cluster has its fault tolerance: doctor says so, and it survives the loss of half of its voters. */
-  async checkReserve(): Promise<void> {
+  async checkFaultTolerance(): Promise<void> {
     const { world } = this;
     const [leader] = world.leaders;
     // The advice ends without a leader only if no copy of the data is left.
@@ -70,7 +70,7 @@ export class WitnessOperator {
   }
 
   #setWitnessAddress(machines: readonly Machine[], address: string): void {
-    const leader = machines.find(({ node }) => node?.leads)?.node;
+    const leader = machines.find(({ node }) => node?.isLeader)?.node;
     if (leader === undefined) return;
     const up = leader.acknowledging();
     const hasMajority = includesMajority(leader.membership.configuration.incoming, (id) =>

@@ -1,18 +1,18 @@
 import { randomChance, randomInteger, randomPick, hexId } from "@quorate/base";
 import type { Flags } from "@quorate/lifecycle";
 import { deriveLineageMark } from "@quorate/lineage";
-import { Chronicle } from "./chronicle";
+import { SeedContext } from "./chronicle";
 import { CLUSTER, nodeFlags, onSharedBrokers } from "./flags";
 import { Gateways } from "./gateways";
 import { Machine } from "./machine";
 import { Network } from "./network";
 import type { Node, NodeMachine } from "./node";
-import { MeetingCheck, ReachCheck, YieldCheck } from "./rules";
+import { RivalReportCheck, LeaderReachabilityCheck, YieldCheck } from "./rules";
 
 const TICK_MS = 1000;
 
 /** The machines of one seed, in steps of one second. */
-export class World extends Chronicle {
+export class World extends SeedContext {
   /** The machines that still exist. One that is lost for good is removed. */
   machines: Machine[] = [];
   readonly lostNames: string[] = [];
@@ -21,20 +21,20 @@ export class World extends Chronicle {
   readonly autoHeal: boolean;
   readonly hasInitialBackup: boolean;
   readonly gateways: Gateways;
-  readonly #rivalReportCheck = new MeetingCheck();
-  readonly #reachabilityCheck = new ReachCheck();
+  readonly #rivalReportCheck = new RivalReportCheck();
+  readonly #reachabilityCheck = new LeaderReachabilityCheck();
   readonly #yieldCheck = new YieldCheck();
   #machineCount = 0;
 
-  constructor(...args: ConstructorParameters<typeof Chronicle>) {
+  constructor(...args: ConstructorParameters<typeof SeedContext>) {
     super(...args);
     this.autoHeal = randomChance(this.prng, 0.7);
-    this.hasInitialBackup = !this.givesIds && args[0] % 5 === 0;
+    this.hasInitialBackup = !this.hasIdsInFlags && args[0] % 5 === 0;
     const count = randomPick(this.prng, this.hasWitness ? [1, 2, 2, 2, 2, 3, 4, 4] : [1, 1, 3, 3, 3, 5]);
     this.initialMembers = Array.from({ length: count }, (_, index) => ({ id: BigInt(index + 1), name: `m${index + 1}` }));
     const givenPeers = this.initialMembers.map(({ name }) => this.urlOf(name));
     for (const { id } of this.initialMembers)
-      this.addMachine(this.givesIds ? nodeFlags(id) : { givenPeers }).start();
+      this.addMachine(this.hasIdsInFlags ? nodeFlags(id) : { seedPeerUrls: givenPeers }).start();
     this.gateways = new Gateways(this);
   }
 
@@ -43,7 +43,7 @@ export class World extends Chronicle {
   }
 
   get leaders(): Node[] {
-    return this.nodes.filter(({ leads }) => leads);
+    return this.nodes.filter(({ isLeader: leads }) => leads);
   }
 
   /** Adds a machine with a new name. Its name is also its peer URL, unless it takes over an address. */
@@ -52,12 +52,12 @@ export class World extends Chronicle {
     const url = address ?? this.urlOf(name);
     const { initialMembers, autoHeal, hasInitialBackup } = this;
     const machine = new Machine(this, url, {
-      ...{ name, cluster: CLUSTER, givenCluster: undefined, givenIds: undefined, initialMembers, without: [] },
+      ...{ name, cluster: CLUSTER, explicitCluster: undefined, explicitIds: undefined, initialMembers, without: [] },
       ...{ whenEmpty: "found", mustJoin: false, requestedRole: "return", autoHeal, forceNewCluster: false },
       ...{
         hasInitialBackup,
         hasOwnBroker: true,
-        callWaitMs: initialMembers.length === 1 ? 3500 : 1500,
+        incomingWaitMs: initialMembers.length === 1 ? 3500 : 1500,
         joinWaitMs: 10_000,
       },
       deriveClusterId: (directories) => 2n * BigInt(deriveLineageMark(directories)),
@@ -66,7 +66,7 @@ export class World extends Chronicle {
       ...(this.isSeparateNode && onSharedBrokers(CLUSTER)),
       ...flags,
       peerUrls: this.isSeparateNode ? [] : [url],
-      givenPeers: (flags.givenPeers ?? []).filter((peer) => peer !== url),
+      seedPeerUrls: (flags.seedPeerUrls ?? []).filter((peer) => peer !== url),
     });
     this.machines.push(machine);
     return machine;
@@ -84,13 +84,13 @@ export class World extends Chronicle {
     const machines = this.machines.map((_, index, all) => all[(first + index) % all.length]!);
     for (const machine of machines) if (machine.host && !machine.node) await machine.advance();
     this.network.probe(this.now);
-    this.objects.tick();
+    this.witnessStore.tick();
     for (const { node } of machines) node?.witness?.tick();
     for (const machine of machines) machine.node?.handshake();
-    for (const { node } of machines) if (node && !node.leads) node.leader = undefined;
-    for (const machine of machines) if (machine.node?.leads) machine.node.lead();
+    for (const { node } of machines) if (node && !node.isLeader) node.leader = undefined;
+    for (const machine of machines) if (machine.node?.isLeader) machine.node.lead();
     for (const machine of machines) if (machine.node && !machine.node.leader) machine.node.campaign();
-    for (const machine of machines) if (machine.node) machine.watch();
+    for (const machine of machines) if (machine.node) machine.reviewPeers();
     const { nodes } = this;
     this.#rivalReportCheck.check(nodes, this);
     this.#reachabilityCheck.check(nodes, this);

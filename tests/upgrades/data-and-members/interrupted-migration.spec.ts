@@ -38,12 +38,12 @@ async function expectWholeAfter(
   const flags = ["--ballast-bytes", `${BALLAST_BYTES}`];
   await using cluster = await QuorateCluster.start({ members: 1, directory, keepData: true, flags });
   const nodeDir = join(cluster.dataDir, "n1");
-  for (const name of PROCESSES) await cluster.tell("kill", name);
+  for (const name of PROCESSES) await cluster.control("kill", name);
   rmSync(nodeDir, { recursive: true });
   const original = join(archive.path, "data/n1");
   await interrupt(cluster, original, nodeDir);
 
-  for (const name of PROCESSES) await cluster.tell("start", name);
+  for (const name of PROCESSES) await cluster.control("start", name);
   await cluster.untilWritable(60_000);
   using cleanUp = new DisposableStack();
   const client = cleanUp.adopt(new EtcdClient({ address: cluster.address() }), (opened) => opened.close());
@@ -70,9 +70,9 @@ describeWithPreloading("a member that is killed in each migration", () => {
         // The state gets its format and the cluster version without a sync.
         const raises = (): number => cluster.logOf("n1").split('"cluster version"').length;
         const before = raises();
-        await cluster.tell("start", "n1");
+        await cluster.control("start", "n1");
         await eventually("the raise", { withinMs: 60_000, everyMs: 5 }, () => raises() > before);
-        await cluster.tell("kill", "n1");
+        await cluster.control("kill", "n1");
       }),
     TEST_MS,
   );

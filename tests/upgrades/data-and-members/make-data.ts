@@ -37,7 +37,7 @@ async function makeData(commit: string, built: string | undefined): Promise<void
       const running = cluster.members.filter((member) => cluster.process(member).pid !== undefined);
       if (running.length === cluster.members.length) await settledMemberStates(cluster, 20_000);
       // Some data is only in the write-ahead log then, as after a crash.
-      for (const member of running) await cluster.tell("kill", member);
+      for (const member of running) await cluster.control("kill", member);
       for (const part of ["topology.json", ...cluster.members])
         cpSync(join(cluster.dataDir, part), join(kept, "data", part), { recursive: true });
       return expected;

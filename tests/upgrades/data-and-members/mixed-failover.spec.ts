@@ -1,7 +1,7 @@
 import { lastCommit } from "../../harness/earlier-build";
 import { serviceMain } from "../../harness/repository";
 import { SecuredMembers } from "../../harness/secured-members";
-import { succeed, twoSites, untilLeaderMissed, untilSwitchable } from "../../harness/two-sites";
+import { succeed, startTwoSites, untilLeaderMissed, untilSwitchable } from "../../harness/two-sites";
 import { ReleasedBuild, start } from "./released-build";
 
 describe("a cluster of the last release", () => {
@@ -18,7 +18,7 @@ describe("a cluster of the last release", () => {
       async () => {
         await using cluster = await SecuredMembers.plan({ members: 1, spare: 2, program: release.program });
         const { operator } = cluster;
-        await twoSites(cluster, ["m2", "m3"]);
+        await startTwoSites(cluster, ["m2", "m3"]);
         await cluster.kill("m3");
         await operator.untilStored("m2", await operator.write("m1"));
         await cluster.kill("m1", "m2");
@@ -44,7 +44,7 @@ describe("a cluster of the last release", () => {
         const { members, operator, names } = cluster;
         for (const name of names)
           members.install(name, programOf(name === "m1" ? survivorBuild : formerBuild));
-        await cluster.found();
+        await cluster.bootstrap();
         await cluster.kill("m2", "m3");
         await operator.until("m1 to lose its leader", async () => !(await operator.isReady("m1")));
         expect(await cluster.recover("m1", programOf(survivorBuild))).toMatchObject({ exitCode: 0 });

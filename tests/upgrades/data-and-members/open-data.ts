@@ -82,8 +82,8 @@ export function declareOpening(name: string): void {
   if (members > 1 && !isOfRelease(name)) return;
 
   it("survives a kill and restart of all members", async () => {
-    for (const member of cluster.members) await cluster.tell("kill", member);
-    for (const member of cluster.members) await cluster.tell("start", member);
+    for (const member of cluster.members) await cluster.control("kill", member);
+    for (const member of cluster.members) await cluster.control("start", member);
     await cluster.untilWritable(30_000);
     const { kvs } = await client.range({ key: Buffer.from("scene/2") });
     expect(Buffer.from(kvs[0]?.value ?? []).toString()).toBe("after");

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { succeed } from "../../harness/child-process";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
-import { KeptProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/supervised-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { untilWritable } from "../../harness/until-writable";
@@ -30,7 +30,7 @@ export async function writeRecoveredMember(build: string, kept: string): Promise
   cluster.start("m1");
   await untilWritable(address, WAIT.withinMs);
 
-  const agent = new KeptProcess({
+  const agent = new ManagedProcess({
     command: [
       ...[nodeExecutable, program, "backup", "agent", "--continuous"],
       ...["--data-dir", dataDir, "--target", join(kept, "backups")],

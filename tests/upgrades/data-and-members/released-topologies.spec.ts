@@ -46,7 +46,7 @@ async function expectResponses(cluster: QuorateCluster, expected: Observation): 
       await eventually("an open object", WAIT, async () =>
         (await ask(cluster, ["witness"])).includes("either half of the voters may be lost"),
       );
-      await cluster.tell("kill", "n1");
+      await cluster.control("kill", "n1");
       await cluster.untilWritable(WAIT.withinMs);
       await expectResponses(cluster, expectedOf(dir));
     },
@@ -69,7 +69,7 @@ describe("data of a release with a standby", () => {
 
       await using voter = new OtherBuild(repositoryRoot, cluster, ownSite);
       await switchTo(cluster, "n1", voter);
-      await cluster.tell("kill", "n2");
+      await cluster.control("kill", "n2");
       await cluster.untilWritable(WAIT.withinMs);
     },
     TEST_MS,

@@ -70,20 +70,20 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
     const flags = ["--auto-heal", "--direct-connections", "auto"];
     await using cluster = await SecuredMembers.plan({ members: 3, flags, program: release.program });
     const { members, operator } = cluster;
-    await cluster.found();
+    await cluster.bootstrap();
     const ids = (): Promise<string[]> => Promise.all(ALL.map((name) => operator.idOf(name)));
     const replace = async (name: string): Promise<void> => {
       const before = await ids();
       await upgrade(cluster, name, async () => {
         await operator.untilConverged(ALL);
-        await operator.lead(name);
+        await operator.moveLeaderTo(name);
       });
       expect([await ids(), await versionAt(cluster, name)]).toEqual([before, "12"]);
       await expectEqualHashes(cluster, ALL);
     };
     const heal = async (name: string, leader: string): Promise<void> => {
       const before = await operator.idOf(name);
-      await operator.lead(leader);
+      await operator.moveLeaderTo(leader);
       await members.kill(name);
       await members.wipe(name);
       members.start(name);
@@ -193,7 +193,7 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
     await using cluster = await QuorateCluster.start({ members: 3 });
     await using released = new OtherBuild(release.workspace, cluster);
     const order = [...cluster.members, "fanout1", "gateway1"];
-    for (const name of order) await cluster.tell("kill", name);
+    for (const name of order) await cluster.control("kill", name);
     for (const name of cluster.members) rmSync(join(cluster.dataDir, name), { recursive: true });
     for (const name of order) released.start(name);
     await cluster.untilWritable(WITHIN_MS);
@@ -220,7 +220,7 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
       await serves();
       for (const name of order) {
         await released.end(name, "SIGKILL");
-        await cluster.tell("start", name);
+        await cluster.control("start", name);
         await serves();
       }
     } finally {

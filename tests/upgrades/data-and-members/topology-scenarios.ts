@@ -32,7 +32,7 @@ export async function letOneServeAlone(
 ): Promise<void> {
   mkdirSync(join(directory, WITNESS));
   await ask(cluster, ["witness", "set", `file:///proc/self/cwd/${WITNESS}`], build);
-  await cluster.tell("kill", "n2");
+  await cluster.control("kill", "n2");
   await cluster.untilWritable(WAIT.withinMs);
 }
 
@@ -48,7 +48,7 @@ export async function switchTo(
   processes: OtherBuild,
   build?: string,
 ): Promise<void> {
-  await cluster.tell("kill", standby);
+  await cluster.control("kill", standby);
   processes.start(standby);
   const command = ["site", "switch", standby];
   await eventually(`${standby} to keep up`, WAIT, () => ask(cluster, [...command, "--dry-run"], build));

@@ -29,7 +29,7 @@ describe("this build opens directories of 10c51d1d", () => {
     async () => {
       await using cluster = await planRelease(3);
       const { members, operator } = cluster;
-      await cluster.found();
+      await cluster.bootstrap();
       await cluster.kill(...ALL);
       expect(await cluster.recover("m1", release.program)).toMatchObject({ exitCode: 0 });
       members.start("m1");
@@ -55,7 +55,7 @@ describe("this build opens directories of 10c51d1d", () => {
       await using cluster = await planRelease(2);
       const { operator } = cluster;
       const path = (name: string): string => cluster.pathOf("m1", name);
-      await cluster.found();
+      await cluster.bootstrap();
       await cluster.kill("m1", "m2");
       await leaveOrder(cluster, "m1");
       const order = JSON.parse(readFileSync(path("recovery.json"), "utf8")) as { readonly revision: number };
@@ -80,7 +80,7 @@ describe("this build opens directories of 10c51d1d", () => {
     async () => {
       await using cluster = await planRelease(2);
       const { members, operator } = cluster;
-      await cluster.found();
+      await cluster.bootstrap();
       await cluster.kill("m1", "m2");
       members.start("m1", "--force-new-cluster");
       await operator.write("m1");
@@ -111,7 +111,7 @@ describe.each([
       const path = (...parts: readonly string[]): string => cluster.pathOf("m3", "member", ...parts);
       const admission = (): { readonly memberId: string; readonly isGranted: boolean } =>
         JSON.parse(readFileSync(path("admission.json"), "utf8")) as ReturnType<typeof admission>;
-      await cluster.found();
+      await cluster.bootstrap();
       const formerId = await operator.idOf("m3");
       await members.kill("m3");
       corruptData.logManifest(path());

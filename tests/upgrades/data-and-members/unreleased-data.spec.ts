@@ -8,12 +8,12 @@ import { CLUSTER_VERSION_MAX, STATE_COLUMNS } from "@quorate/state-machine";
 import { LOG_COLUMNS, ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
 import { encodePeerEnvelope, Subjects } from "@quorate/wire";
-import { run, type Finished } from "../../harness/child-process";
+import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { unpacked } from "./archives";
 import { declareOpening, isOfRelease, SCENES } from "./open-data";
-import { decodeIdentityRow, identityRow, META_KEYS } from "../../../libs/storage/src/log-rows";
+import { decodeIdentityRow, encodeIdentityRow, META_KEYS } from "../../../libs/storage/src/log-rows";
 
 const unsupportedVersion = 78;
 const NEWER_VERSION = CLUSTER_VERSION_MAX + 1;
@@ -29,7 +29,7 @@ describe("a member with data of a newer build", () => {
   beforeAll(async () => {
     const directory = await unpacked(SCENES.find((name) => name.includes("-1."))!);
     cluster = await QuorateCluster.start({ members: 1, directory, keepData: true });
-    await cluster.tell("kill", "n1");
+    await cluster.control("kill", "n1");
   }, 60_000);
 
   afterAll(() => cluster?.[Symbol.asyncDispose](), 30_000);
@@ -63,7 +63,7 @@ describe("a member with data of a newer build", () => {
     const key = META_KEYS.identity;
     const { identity } = decodeIdentityRow(key, store.get("meta", key)!)!;
     const batch = store.batch();
-    batch.put("meta", key, identityRow(key, identity, LOG_FORMAT + 1));
+    batch.put("meta", key, encodeIdentityRow(key, identity, LOG_FORMAT + 1));
     batch.write({ sync: true });
   };
   const raiseAnchorFormat = async (member: string): Promise<void> => {
@@ -98,9 +98,9 @@ describe("a member with data of a newer build", () => {
       expect([exitCode, stdout + stderr]).toEqual([unsupportedVersion, expect.stringMatching(text)]);
       rmSync(member, { recursive: true });
       renameSync(`${member}.earlier`, member);
-      await cluster.tell("start", "n1");
+      await cluster.control("start", "n1");
       await cluster.untilWritable(20_000);
-      await cluster.tell("kill", "n1");
+      await cluster.control("kill", "n1");
     },
     60_000,
   );
@@ -122,7 +122,7 @@ describe("a member with data of a newer build", () => {
     const subject = new Subjects(parseClusterName(cluster.name)).raft(other, self);
     await using caller = await cluster.connectAsAdmin();
     const [program = "", ...args] = command;
-    let ended: Finished | undefined;
+    let ended: ProcessResult | undefined;
     void run(program, args, { timeoutMs: 20_000 }).then((finished) => (ended = finished));
     await eventually(`${name} to end`, { withinMs: 20_000, everyMs: 100 }, async () => {
       await caller.request(subject, { data: envelope }, 50).catch(() => undefined); // no member answers these

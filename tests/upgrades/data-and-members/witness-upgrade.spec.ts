@@ -6,7 +6,7 @@ import { WriteLoad } from "../../e2e/support/write-load";
 import { serviceMain } from "../../harness/repository";
 import { SecuredMembers } from "../../harness/secured-members";
 import { temporaryDirectory } from "../../harness/temporary-directory";
-import { BOTH, untilNoted, untilOneObject, untilProtected } from "../../harness/witnessed-pair";
+import { BOTH_MEMBERS, untilNoted, untilOneObject, untilProtected } from "../../harness/witnessed-pair";
 import { ReleasedBuild, start } from "./released-build";
 import { lastCommit } from "../../harness/earlier-build";
 
@@ -28,7 +28,7 @@ describe("two members of the last release with a witness", () => {
       takeDown: () => Promise<unknown>,
       program?: string,
     ): Promise<void> => {
-      const other = BOTH.find((one) => one !== name)!;
+      const other = BOTH_MEMBERS.find((one) => one !== name)!;
       const before = await object();
       const prefix = `${(await operator.write(other)).revision}/`;
       const load = new WriteLoad({ prefix, writers: 2, pace: "calm" }, operator.client(other));
@@ -43,20 +43,20 @@ describe("two members of the last release with a witness", () => {
       } finally {
         await load.stop();
       }
-      for (const at of BOTH) expect(await load.violations(operator.client(at))).toEqual([]);
+      for (const at of BOTH_MEMBERS) expect(await load.violations(operator.client(at))).toEqual([]);
       expect(await object()).not.toBe(before);
     };
     const upgrade = (name: string): Promise<void> =>
       interrupt(name, () => members.stop(name), serviceMain("quorate"));
 
-    await cluster.found();
+    await cluster.bootstrap();
     await untilProtected(cluster);
 
     await upgrade("m1");
     // The survivor renews the object, so each build does that twice.
-    for (const leader of BOTH)
-      for (const lost of BOTH.toReversed()) {
-        await operator.lead(leader);
+    for (const leader of BOTH_MEMBERS)
+      for (const lost of BOTH_MEMBERS.toReversed()) {
+        await operator.moveLeaderTo(leader);
         await interrupt(lost, () => members.kill(lost));
       }
     await untilNoted(cluster, store.path);

@@ -33,10 +33,10 @@ export interface BlobStore extends AsyncDisposable {
   readonly location: string;
 
   /** The reason why a request that is still being retried has failed. `undefined` if no request is being retried. */
-  readonly trouble?: string | undefined;
+  readonly retryReason?: string | undefined;
 
   /** True if deleted blobs leave no delete markers that a listing must scan. */
-  readonly hasNoMarkers?: boolean | undefined;
+  readonly hasNoDeleteMarkers?: boolean | undefined;
 
   /**
    * Writes a new blob. It exists only after all its content is safe. If the writer dies or `content` throws, `list` and `read` show
@@ -82,13 +82,13 @@ export interface BlobStore extends AsyncDisposable {
 }
 
 /** A store whose address has been parsed, but which isn't open yet. It may not exist, or be unreachable. */
-export interface BlobStoreLocation {
+export interface UnopenedBlobStore {
   /** See {@link BlobStore.location}. */
   readonly location: string;
   /** Names the same store for a process with another working directory or other settings. It holds no credentials. */
   readonly address: string;
   /** Like {@link BlobStore.retryReason}, and it also covers the requests of `open`. */
-  readonly trouble?: string | undefined;
+  readonly retryReason?: string | undefined;
   /** @throws {BlobStoreError} The store can't be used now. */
   open(): Promise<BlobStore>;
 }

@@ -1,4 +1,4 @@
-import type { BlobInfo, BlobStore, BlobStoreLocation, WriteOptions } from "./blob-store";
+import type { BlobInfo, BlobStore, UnopenedBlobStore, WriteOptions } from "./blob-store";
 import { BlobStoreError } from "./errors";
 
 /** A store that may be unusable at first. Each use tries to open it, until that succeeds. */
@@ -8,22 +8,22 @@ export class DeferredBlobStore implements BlobStore {
   #store: BlobStore | undefined;
   #isClosed = false;
 
-  constructor(private readonly location: Omit<BlobStoreLocation, "address">) {
-    this.location = location.location;
+  constructor(private readonly unopened: Omit<UnopenedBlobStore, "address">) {
+    this.location = unopened.location;
   }
 
-  get trouble(): string | undefined {
-    return (this.#store ?? this.location).trouble;
+  get retryReason(): string | undefined {
+    return (this.#store ?? this.unopened).retryReason;
   }
 
-  get hasNoMarkers(): boolean | undefined {
-    return this.#store?.hasNoMarkers;
+  get hasNoDeleteMarkers(): boolean | undefined {
+    return this.#store?.hasNoDeleteMarkers;
   }
 
   /** @throws {BlobStoreError} */
   open(): Promise<BlobStore> {
     if (this.#isClosed) return Promise.reject(new BlobStoreError(this.location, "the store was closed"));
-    return (this.#opening ??= this.location.open().then(
+    return (this.#opening ??= this.unopened.open().then(
       (store) => (this.#store = store),
       (error: unknown) => {
         this.#opening = undefined;

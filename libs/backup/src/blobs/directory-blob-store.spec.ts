@@ -12,7 +12,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { syncedDuring } from "../../../files/testing/synced-during";
-import { contentOf, describeBlobStore, listed, streamOfChunks } from "../../testing/blob-store.contract";
+import { contentOf, describeBlobStore, listBlobs, streamOfChunks } from "../../testing/blob-store.contract";
 import { DirectoryBlobStore } from "./directory-blob-store";
 import { BlobExistsError, BlobStoreError } from "./errors";
 import { openBlobStore } from "./open-blob-store";
@@ -46,7 +46,7 @@ describe("DirectoryBlobStore", () => {
     const path = fresh();
     const stores = await Promise.all(Array.from({ length: 8 }, () => DirectoryBlobStore.open(path)));
     await Promise.all(stores.map((store, at) => store.write(`a/${at}`, streamOfChunks(Buffer.from("x")))));
-    expect(await listed(stores[0]!, "a/")).toHaveLength(8);
+    expect(await listBlobs(stores[0]!, "a/")).toHaveLength(8);
   });
 
   it.each([undefined, noHardLinks])("lets one of several writers of a name win, whole (%p)", async (link) => {
@@ -85,7 +85,7 @@ describe("DirectoryBlobStore", () => {
     mkdirSync(path);
     symlinkSync(join(root, "secret"), join(path, "link"));
     await expect(contentOf(store, "link")).rejects.toThrow(BlobStoreError);
-    expect(await listed(store, "")).toEqual([]);
+    expect(await listBlobs(store, "")).toEqual([]);
   });
 
   it("sweeps old files of a dead writer, and no others", async () => {

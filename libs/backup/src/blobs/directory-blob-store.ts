@@ -19,9 +19,9 @@ import { isDiskFull, messageOf } from "@quorate/base";
 import { syncDirectoryAsync, syncRenamedFile } from "@quorate/files";
 import { isUnfinishedWithoutDirectory } from "../migrations/unfinished-names";
 import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
-import { absent, errnoCodeOf, isFileSpecificError } from "./directory-faults";
+import { ignoreMissing, errnoCodeOf, isFileSpecificError } from "./directory-faults";
 import { DirectoryListing } from "./directory-listing";
-import { giveTo, ownerOfNewBlob, makeOwnedDirectories, type Owner } from "./directory-owner";
+import { tryChown, ownerOfNewBlob, makeOwnedDirectories, type Owner } from "./directory-owner";
 import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
 
 /** The directory of blobs that are being written. No blob name begins with a dot. */
@@ -48,7 +48,7 @@ const CREATE_ATTEMPTS = 10;
 
 /** Stores blobs as files of a directory. It doesn't follow symbolic links. */
 export class DirectoryBlobStore implements BlobStore {
-  readonly hasNoMarkers = true;
+  readonly hasNoDeleteMarkers = true;
 
   private constructor(
     readonly location: string,
@@ -134,8 +134,8 @@ export class DirectoryBlobStore implements BlobStore {
     checkBlobName(name);
     const path = join(this.location, name);
     await this.#withStoreError(async () => {
-      await unlink(path).catch(absent);
-      await syncDirectories(dirname(path), dirname(path)).catch(ignoreDiskFull).catch(absent);
+      await unlink(path).catch(ignoreMissing);
+      await syncDirectories(dirname(path), dirname(path)).catch(ignoreDiskFull).catch(ignoreMissing);
       // Above the blob's own directory, the top directory stays: new blobs get its owner.
       let directory = dirname(name);
       while ((await removeIfEmpty(this.location, join(this.location, directory))) && dirname(directory).includes("/"))
@@ -173,7 +173,7 @@ export class DirectoryBlobStore implements BlobStore {
     const reservation = join(this.location, UNFINISHED_DIRECTORY, reservationFileName(name));
     await (await createFile(reservation, owner)).close();
     try {
-      if ((await lstat(to).catch(absent)) !== undefined)
+      if ((await lstat(to).catch(ignoreMissing)) !== undefined)
         throw Object.assign(new Error("the file exists"), { code: "EEXIST" });
       await this.#createInDirectory(dirname(name), owner, () => rename(from, to));
     } finally {
@@ -253,7 +253,7 @@ export class DirectoryBlobStore implements BlobStore {
 
 async function createFile(path: string, owner: Owner | undefined): Promise<FileHandle> {
   const file = await open(path, "wx", 0o600);
-  await giveTo(owner, file);
+  await tryChown(owner, file);
   return file;
 }
 

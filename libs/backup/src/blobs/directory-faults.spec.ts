@@ -2,7 +2,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, wr
 import files from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { contentOf, listed, streamOfChunks } from "../../testing/blob-store.contract";
+import { contentOf, listBlobs, streamOfChunks } from "../../testing/blob-store.contract";
 import type { BlobStore } from "./blob-store";
 import { DeferredBlobStore } from "./deferred-blob-store";
 import { DirectoryBlobStore } from "./directory-blob-store";
@@ -56,7 +56,7 @@ function failInFiles(code: string, ...methods: readonly ("read" | "sync" | "clos
 
 async function namesAndSkipped(prefix: string): Promise<[string[], string[]]> {
   const skipped: string[] = [];
-  const blobs = await listed(store, prefix, ({ blob }) => skipped.push(blob));
+  const blobs = await listBlobs(store, prefix, ({ blob }) => skipped.push(blob));
   return [blobs.map(({ name }) => name), skipped];
 }
 
@@ -65,14 +65,14 @@ describe("the listing of a directory", () => {
     mkdirSync(join(path, "lost+found"));
     lock("lost+found");
     writeFileSync(join(path, "a/1/data (copy)"), "");
-    expect((await listed(store, "")).map(({ name }) => name)).toEqual(["a/1/data", "a/2/data", "a/3/data"]);
+    expect((await listBlobs(store, "")).map(({ name }) => name)).toEqual(["a/1/data", "a/2/data", "a/3/data"]);
   });
 
   it.each([0, 0o400])("names a directory with the mode %d as skipped, or else fails", async (mode) => {
     lock("a/2", mode);
     expect(await namesAndSkipped("a/")).toEqual([["a/1/data", "a/3/data"], ["a/2"]]);
     expect(await namesAndSkipped("a/2")).toEqual([[], ["a/2"]]);
-    await expect(listed(store, "a/")).rejects.toThrow("EACCES");
+    await expect(listBlobs(store, "a/")).rejects.toThrow("EACCES");
   });
 
   it.each([
@@ -97,7 +97,7 @@ describe("the listing of a directory", () => {
     lock("a/1/data");
     lock("a/3/data");
     const open = jest.spyOn(files, "open");
-    const marks = (await listed(store, "")).map(({ mayBeUnreadable }) => mayBeUnreadable);
+    const marks = (await listBlobs(store, "")).map(({ mayBeUnreadable }) => mayBeUnreadable);
     expect(marks).toEqual([true, undefined, true]);
     expect(open).toHaveBeenCalledTimes(1);
   });
@@ -157,7 +157,7 @@ describe("a directory on a full disk", () => {
     failInFiles("ENOSPC", "sync");
     await using full = await DirectoryBlobStore.open(path);
     await full.delete("a/1/data");
-    expect(await listed(full, "")).toHaveLength(2);
+    expect(await listBlobs(full, "")).toHaveLength(2);
     await expect(full.write("a/4/data", streamOfChunks())).rejects.toThrow("ENOSPC");
   });
 

@@ -13,7 +13,7 @@ export function isFileSpecificError(error: unknown): boolean {
 }
 
 /** A `catch` handler that turns a missing file into `undefined`. */
-export function absent(error: unknown): undefined {
+export function ignoreMissing(error: unknown): undefined {
   if (errnoCodeOf(error) === "ENOENT") return undefined;
   throw error;
 }

@@ -3,7 +3,7 @@ import { lstat, open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf } from "@quorate/base";
 import { isBlobName, type BlobInfo } from "./blob-store";
-import { absent, errnoCodeOf, isFileSpecificError } from "./directory-faults";
+import { ignoreMissing, errnoCodeOf, isFileSpecificError } from "./directory-faults";
 import { BlobStoreError, BlobUnreadableError } from "./errors";
 
 /** One listing of the blobs in a directory; see `BlobStore.list`. */
@@ -14,7 +14,7 @@ export class DirectoryListing {
   constructor(
     private readonly root: string,
     private readonly prefix: string,
-    private readonly skipped: ((directory: BlobUnreadableError) => void) | undefined,
+    private readonly onSkipped: ((directory: BlobUnreadableError) => void) | undefined,
   ) {}
 
   /** @throws {BlobStoreError} */
@@ -35,14 +35,14 @@ export class DirectoryListing {
     const blobs: BlobInfo[] = [];
     const directories: string[] = [];
     // With the trailing dot, a directory with read but no execute permission fails here. Otherwise the error would be blamed on each of its subdirectories.
-    const entries = await readdir(`${join(place, directory)}/.`, { withFileTypes: true }).catch(absent);
+    const entries = await readdir(`${join(place, directory)}/.`, { withFileTypes: true }).catch(ignoreMissing);
     for (const entry of entries ?? []) {
       const name = directory === "" ? entry.name : `${directory}/${entry.name}`;
       if (!isBlobName(name)) continue;
       if (entry.isDirectory() && (name.startsWith(prefix) || prefix.startsWith(`${name}/`)))
         directories.push(name);
       if (!entry.isFile() || !name.startsWith(prefix)) continue;
-      const stats = await lstat(join(place, name)).catch(absent);
+      const stats = await lstat(join(place, name)).catch(ignoreMissing);
       if (stats?.isFile() !== true) continue;
       const blob = { name, bytes: stats.size, modifiedAt: Math.floor(stats.mtimeMs) };
       blobs.push((await this.#mayBeUnreadable(name, stats)) ? { ...blob, mayBeUnreadable: true } : blob);
@@ -52,9 +52,9 @@ export class DirectoryListing {
 
   #skip(directory: string, error: unknown): undefined {
     const containsPrefix = directory === "" || this.prefix.startsWith(`${directory}/`);
-    if (containsPrefix || this.skipped === undefined || !isFileSpecificError(error))
+    if (containsPrefix || this.onSkipped === undefined || !isFileSpecificError(error))
       throw new BlobStoreError(this.root, messageOf(error), error);
-    this.skipped(new BlobUnreadableError(this.root, directory, messageOf(error), error));
+    this.onSkipped(new BlobUnreadableError(this.root, directory, messageOf(error), error));
     return undefined;
   }
 

@@ -2,7 +2,7 @@ import { chownSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync, syml
 import files from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { contentOf, listed, streamOfChunks } from "../../testing/blob-store.contract";
+import { contentOf, listBlobs, streamOfChunks } from "../../testing/blob-store.contract";
 import { DirectoryBlobStore } from "./directory-blob-store";
 
 const OWNER = "61001:61002";
@@ -117,7 +117,7 @@ const refusal = (): Promise<never> => Promise.reject(Object.assign(new Error("EP
     const marks: unknown[] = [];
     for (const user of [0, 61_001, 61_003]) {
       process.seteuid!(user);
-      marks.push((await listed(store, "").finally(() => process.seteuid!(0)))[0]!.mayBeUnreadable);
+      marks.push((await listBlobs(store, "").finally(() => process.seteuid!(0)))[0]!.mayBeUnreadable);
     }
     expect(marks).toEqual([undefined, undefined, true]);
   });

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { lstat, mkdir, open, rename, rmdir, stat, type FileHandle } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { absent, errnoCodeOf } from "./directory-faults";
+import { ignoreMissing, errnoCodeOf } from "./directory-faults";
 
 export interface Owner {
   readonly uid: number;
@@ -21,10 +21,10 @@ function isRoot(): boolean {
  */
 export async function ownerOfNewBlob(root: string, name: string, unfinished: string): Promise<Owner | undefined> {
   if (!isRoot()) return undefined;
-  let owner = await stat(root).catch(absent);
+  let owner = await stat(root).catch(ignoreMissing);
   const directories = pathPrefixes(dirname(name));
   for (const directory of [unfinished, ...directories]) {
-    const stats = await lstat(join(root, directory)).catch(absent);
+    const stats = await lstat(join(root, directory)).catch(ignoreMissing);
     // Otherwise a user could make root give away files outside the target.
     if (stats?.isSymbolicLink() === true) return undefined;
     if (directory === directories[0]) owner = stats ?? owner;
@@ -33,7 +33,7 @@ export async function ownerOfNewBlob(root: string, name: string, unfinished: str
 }
 
 /** Changes the owner of a file, and ignores a failure. Many network shares refuse this and choose the owner themselves. A backup with another owner is better than none. */
-export async function giveTo(owner: Owner | undefined, file: FileHandle): Promise<void> {
+export async function tryChown(owner: Owner | undefined, file: FileHandle): Promise<void> {
   if (owner !== undefined) await file.chown(owner.uid, owner.gid).catch(() => undefined);
 }
 
@@ -41,7 +41,7 @@ export async function giveTo(owner: Owner | undefined, file: FileHandle): Promis
 export async function makeOwnedDirectories(owner: Owner, root: string, relativePath: string): Promise<void> {
   for (const directory of pathPrefixes(relativePath)) {
     const path = join(root, directory);
-    if ((await lstat(path).catch(absent)) !== undefined) continue;
+    if ((await lstat(path).catch(ignoreMissing)) !== undefined) continue;
     // No listing shows this name, so one that a crash leaves does no harm.
     const temporaryPath = join(dirname(path), `.new-${randomUUID()}`);
     await makeOwnedDirectory(owner, temporaryPath);
@@ -61,7 +61,7 @@ async function makeOwnedDirectory(owner: Owner, path: string): Promise<void> {
   await mkdir(path, { mode: 0o700 });
   // Changes the owner through a handle, because the owner of the target could swap the directory for a symbolic link.
   await using directory = await open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
-  await giveTo(owner, directory);
+  await tryChown(owner, directory);
 }
 
 /** Returns `a` and `a/b` for `a/b`. */

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { BlobStore, BlobStoreLocation } from "./blob-store";
+import type { BlobStore, UnopenedBlobStore } from "./blob-store";
 import { DirectoryBlobStore } from "./directory-blob-store";
 import { BlobStoreError } from "./errors";
 
@@ -25,8 +25,8 @@ export async function openBlobStore(address: string, options: OpenOptions = {}):
 export async function locateBlobStore(
   address: string,
   { create = false, warn }: OpenOptions = {},
-): Promise<BlobStoreLocation> {
-  const directory = (path: string): BlobStoreLocation => ({
+): Promise<UnopenedBlobStore> {
+  const directory = (path: string): UnopenedBlobStore => ({
     location: resolve(path),
     address: resolve(path),
     open: () => (create ? DirectoryBlobStore.open(path) : DirectoryBlobStore.openExisting(path)),

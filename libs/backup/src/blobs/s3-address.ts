@@ -7,10 +7,10 @@ export function s3AddressProblem(url: URL): string | undefined {
   const unknown = [...url.searchParams.keys()].find((name) => name !== "endpoint" && name !== "region");
   if (unknown !== undefined) return `it has no parameter "${unknown}"`;
   const endpoint = url.searchParams.get("endpoint");
-  return endpoint !== null && parseEndpoint(endpoint) === undefined ? NO_ENDPOINT : undefined;
+  return endpoint !== null && parseEndpoint(endpoint) === undefined ? INVALID_ENDPOINT_MESSAGE : undefined;
 }
 
-export const NO_ENDPOINT = "its endpoint is no address such as https://host:port";
+export const INVALID_ENDPOINT_MESSAGE = "its endpoint is no address such as https://host:port";
 
 export function parseEndpoint(address: string): URL | undefined {
   const endpoint = URL.parse(address);

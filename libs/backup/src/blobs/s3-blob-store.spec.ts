@@ -4,14 +4,14 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import S3rver from "s3rver";
-import { contentOf, describeBlobStore, listed, streamOfChunks } from "../../testing/blob-store.contract";
+import { contentOf, describeBlobStore, listBlobs, streamOfChunks } from "../../testing/blob-store.contract";
 import type { BlobStore } from "./blob-store";
 import { BlobMissingError, BlobStoreError } from "./errors";
 import { useAwsEnvironment } from "../../testing/aws-environment";
 import { openBlobStore } from "./open-blob-store";
 import { PART_BYTES, S3BlobStore } from "./s3-blob-store";
 import type { S3Limits } from "./s3-bucket";
-import { startTroubledProxy, TROUBLES, type TroubledProxy } from "../../testing/troubled-proxy";
+import { startFaultyProxy, PROXY_FAULTS, type FaultyProxy } from "../../testing/troubled-proxy";
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-s3-"));
 const CREDENTIALS = { AWS_ACCESS_KEY_ID: "S3RVER", AWS_SECRET_ACCESS_KEY: "S3RVER" };
@@ -91,9 +91,9 @@ describe("S3BlobStore", () => {
 });
 
 describe("a server in trouble", () => {
-  let proxy: TroubledProxy;
+  let proxy: FaultyProxy;
   beforeAll(async () => {
-    proxy = await startTroubledProxy(endpoint);
+    proxy = await startFaultyProxy(endpoint);
   });
   afterAll(() => proxy[Symbol.asyncDispose]());
 
@@ -110,10 +110,10 @@ describe("a server in trouble", () => {
       expect((await contentOf(store, name)).equals(content)).toBe(true);
     }
     await store.write("b", streamOfChunks(Buffer.from("b")));
-    expect((await listed(store, "")).map(({ name }) => name)).toEqual(["a/1", "a/2", "a/3", "b"]);
+    expect((await listBlobs(store, "")).map(({ name }) => name)).toEqual(["a/1", "a/2", "a/3", "b"]);
     await store.delete("b");
     await expect(contentOf(store, "b")).rejects.toThrow(BlobMissingError);
-    expect([...proxy.seen.keys()].toSorted()).toEqual(TROUBLES.toSorted());
+    expect([...proxy.faultCounts.keys()].toSorted()).toEqual(PROXY_FAULTS.toSorted());
   });
 
   it("ends all requests when it is closed", async () => {

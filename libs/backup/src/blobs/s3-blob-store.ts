@@ -19,7 +19,7 @@ import {
   isBlobName,
   type BlobInfo,
   type BlobStore,
-  type BlobStoreLocation,
+  type UnopenedBlobStore,
   type ListHints,
   type WriteOptions,
 } from "./blob-store";
@@ -56,20 +56,20 @@ export class S3BlobStore implements BlobStore {
     address: URL,
     limits: Partial<S3Limits> = {},
     warn?: (text: string) => void,
-  ): Promise<BlobStoreLocation> {
+  ): Promise<UnopenedBlobStore> {
     const unopened = await S3Bucket.locate(address, limits, warn);
     return {
       location: unopened.location,
       address: unopened.address,
-      get trouble() {
-        return unopened.trouble;
+      get retryReason() {
+        return unopened.retryReason;
       },
       open: async () => new S3BlobStore(await openWhereBackupsAre(unopened, hasObjects, warn)),
     };
   }
 
-  get trouble(): string | undefined {
-    return this.bucket.troubles.last;
+  get retryReason(): string | undefined {
+    return this.bucket.retryTracker.lastReason;
   }
 
   /** S3 can't check and create a blob in one step. Only this process uses these names, so that is safe. */
@@ -103,7 +103,7 @@ export class S3BlobStore implements BlobStore {
     let offset = 0;
     let size = Infinity;
     let failures = 0;
-    using retryStatus = this.bucket.troubles.trackRequest();
+    using retryStatus = this.bucket.retryTracker.trackRequest();
     while (offset < size) {
       const command = new GetObjectCommand({
         ...this.bucket.object(name),
@@ -129,7 +129,7 @@ export class S3BlobStore implements BlobStore {
         }
         return;
       } catch (error) {
-        if (offset < size) await this.bucket.awaitRetry(error as Failure, (failures += 1), { trouble: retryStatus });
+        if (offset < size) await this.bucket.awaitRetry(error as Failure, (failures += 1), { retryStatus });
       }
     }
   }

@@ -13,13 +13,13 @@ import {
 } from "@aws-sdk/client-s3";
 import { proxyFor, startTimer, backOffMs } from "@quorate/base";
 import { isThrottlingError, isTransientError } from "@smithy/core/retry";
-import type { BlobStoreLocation } from "./blob-store";
+import type { UnopenedBlobStore } from "./blob-store";
 import { BlobStoreError } from "./errors";
 import { ProxyChoosingHandler } from "./s3-connections";
 import { OPEN_BUCKETS } from "./s3-expiries";
 import { S3Keys } from "./s3-keys";
 import { resolveS3Config, type KeyProvider, type S3Config } from "./s3-place";
-import { S3Troubles, type RequestTrouble } from "./s3-troubles";
+import { S3RetryTracker, type RetryStatus } from "./s3-troubles";
 
 export interface S3Limits {
   /** A request is aborted after this many milliseconds without traffic. A slow transfer has no overall time limit. */
@@ -59,16 +59,16 @@ type Command<In extends ServiceInputTypes, Out extends ServiceOutputTypes> = $Co
 export type Failure = S3ServiceException & { readonly code?: string; readonly cause?: Error };
 
 /** Options for retrying a request. */
-export interface Retries {
-  readonly trouble: RequestTrouble;
+export interface S3RetryOptions {
+  readonly retryStatus: RetryStatus;
   readonly attemptsMax?: number;
   /** The idle limit of the request, only for the error message. */
   readonly idleMs?: number;
   /** Ends the pause and the retries. By default, closing the bucket does. */
-  readonly until?: AbortSignal;
+  readonly signal?: AbortSignal;
 }
 
-export interface S3BucketLocation extends Omit<BlobStoreLocation, "open"> {
+export interface UnopenedS3Bucket extends Omit<UnopenedBlobStore, "open"> {
   /** @throws {BlobStoreError} There is no such bucket, or the credentials don't allow its use. */
   open(): Promise<S3Bucket>;
   /** Opens the bucket with the prefix still percent-encoded, such as `a%20b` for `a b`. `undefined` if the prefix has no escapes. */
@@ -91,7 +91,7 @@ export class S3Bucket implements AsyncDisposable {
     config: S3Config,
     private readonly limits: S3Limits,
     /** Shared by all buckets of one address, so that retry reasons can be read while a bucket is still being opened. */
-    readonly troubles: S3Troubles,
+    readonly retryTracker: S3RetryTracker,
   ) {
     this.location = describeLocation(config);
     this.#bucket = config.bucket;
@@ -106,17 +106,17 @@ export class S3Bucket implements AsyncDisposable {
     address: URL,
     limits: Partial<S3Limits> = {},
     warn: (text: string) => void = () => undefined,
-  ): Promise<S3BucketLocation> {
+  ): Promise<UnopenedS3Bucket> {
     const config = await resolveS3Config(address, warn);
     const escaped = { ...config, prefix: config.escapedPrefix };
-    const retryTracker = new S3Troubles();
+    const retryTracker = new S3RetryTracker();
     const opener = (target: S3Config) => (): Promise<S3Bucket> =>
       S3Bucket.#openAt(target, { ...LIMITS, ...limits }, retryTracker);
     return {
       location: describeLocation(config),
       address: formatAddress(config),
-      get trouble() {
-        return retryTracker.last;
+      get retryReason() {
+        return retryTracker.lastReason;
       },
       open: opener(config),
       openEscaped: escaped.prefix === config.prefix ? undefined : opener(escaped),
@@ -127,7 +127,7 @@ export class S3Bucket implements AsyncDisposable {
   static async #openAt(
     config: S3Config,
     limits: S3Limits,
-    retryTracker: S3Troubles,
+    retryTracker: S3RetryTracker,
     maySwitchRegion = true,
   ): Promise<S3Bucket> {
     const bucket = new S3Bucket(config, limits, retryTracker);
@@ -191,9 +191,9 @@ export class S3Bucket implements AsyncDisposable {
     const isSlow = mayBeSlow(command);
     const clients = isSlow ? this.#slowRequestClients : this.#clients;
     const idleMs = isSlow ? this.limits.slowIdleMs : this.limits.idleMs;
-    using retryStatus = this.troubles.trackRequest();
+    using retryStatus = this.retryTracker.trackRequest();
     const attempt = (): Promise<Out> => this.#attempt(clients, command, signal ?? this.#closed.signal);
-    return await this.#withRetries(attempt, { trouble: retryStatus, attemptsMax, idleMs });
+    return await this.#withRetries(attempt, { retryStatus, attemptsMax, idleMs });
   }
 
   /**
@@ -207,13 +207,13 @@ export class S3Bucket implements AsyncDisposable {
     command: Command<In, Out>,
     bytes: number,
   ): Promise<Out> {
-    using retryStatus = this.troubles.trackRequest();
+    using retryStatus = this.retryTracker.trackRequest();
     const done = new AbortController();
     const abort = (): void => done.abort(this.#closed.signal.reason);
     // `AbortSignal.any` would leave a record on the bucket's signal for each request.
     this.#closed.signal.addEventListener("abort", abort);
     if (this.#closed.signal.aborted) abort();
-    const retries: Retries = { trouble: retryStatus, until: done.signal };
+    const retries: S3RetryOptions = { retryStatus, signal: done.signal };
     const attempt = (): Promise<Out> => this.#attempt(this.#clients, command, done.signal);
     let second: Promise<Out> | undefined;
     try {
@@ -243,11 +243,11 @@ export class S3Bucket implements AsyncDisposable {
     failure: Failure,
     attempt: number,
     {
-      trouble,
+      retryStatus: trouble,
       attemptsMax = ATTEMPTS_MAX,
       idleMs = this.limits.idleMs,
-      until = this.#closed.signal,
-    }: Retries,
+      signal: until = this.#closed.signal,
+    }: S3RetryOptions,
   ): Promise<void> {
     const reason = describeFailure(failure, idleMs);
     if (attempt < attemptsMax && isTemporary(failure) && !until.aborted) {
@@ -265,7 +265,7 @@ export class S3Bucket implements AsyncDisposable {
     return describeFailure(error.cause as Failure, this.limits.idleMs);
   }
 
-  async #withRetries<Out>(send: () => Promise<Out>, retries: Retries): Promise<Out> {
+  async #withRetries<Out>(send: () => Promise<Out>, retries: S3RetryOptions): Promise<Out> {
     for (let attempt = 1; ; attempt += 1) {
       try {
         return await send();

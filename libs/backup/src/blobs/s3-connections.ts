@@ -1,10 +1,10 @@
 import { createSecureContext, getCACertificates, type SecureContext } from "node:tls";
-import { messageOf, proxyFor, throughProxy, type Proxies } from "@quorate/base";
+import { messageOf, proxyFor, proxyAgentOptions, type Proxies } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import { NodeHttpHandler, type NodeHttpHandlerOptions } from "@smithy/node-http-handler";
 
 /** The trusted CAs and the proxies for requests to S3, STS and SSO. */
-export interface Connections {
+export interface ConnectionSettings {
   readonly trust: SecureContext;
   readonly proxies: Proxies | undefined;
 }
@@ -14,7 +14,7 @@ export class ProxyChoosingHandler {
   readonly #byProxy = new Map<string | undefined, NodeHttpHandler>();
 
   constructor(
-    private readonly connections: Connections,
+    private readonly connections: ConnectionSettings,
     private readonly limits: NodeHttpHandlerOptions,
   ) {}
 
@@ -30,7 +30,7 @@ export class ProxyChoosingHandler {
 
   #handlerFor(proxy: string | undefined): NodeHttpHandler {
     const { limits, connections } = this;
-    const httpAgent = throughProxy(proxy);
+    const httpAgent = proxyAgentOptions(proxy);
     // Only the agent can close a connection on which a proxy never opens the tunnel.
     const timeout = limits.socketTimeout ?? limits.requestTimeout;
     const httpsAgent = { ...httpAgent, secureContext: connections.trust, timeout };
@@ -39,7 +39,7 @@ export class ProxyChoosingHandler {
 }
 
 /** Trusts the CAs of Node and of the system. Those in the file `bundle` come on top, so that a bundle meant for another server does no harm. */
-export async function trustWith(
+export async function createTrustContext(
   bundle: string | undefined,
   warn: (text: string) => void,
 ): Promise<SecureContext> {

@@ -5,8 +5,8 @@ import { defaultProvider } from "@aws-sdk/credential-provider-node";
 import { fromTokenFile } from "@aws-sdk/credential-provider-web-identity";
 import { loadSharedConfigFiles } from "@smithy/core/config";
 import { BlobStoreError } from "./errors";
-import { NO_ENDPOINT, parseEndpoint, s3AddressProblem } from "./s3-address";
-import { ProxyChoosingHandler, trustWith, type Connections } from "./s3-connections";
+import { INVALID_ENDPOINT_MESSAGE, parseEndpoint, s3AddressProblem } from "./s3-address";
+import { ProxyChoosingHandler, createTrustContext, type ConnectionSettings } from "./s3-connections";
 import {
   homeProfileFiles,
   readProfile,
@@ -40,7 +40,7 @@ export interface S3Config extends KeySource {
   /** `undefined`: Amazon's own, which depends on the region. */
   readonly endpoint: string | undefined;
   readonly region: string;
-  readonly connections: Connections;
+  readonly connections: ConnectionSettings;
 }
 
 /** These names stand for all regions of Amazon. */
@@ -65,10 +65,10 @@ export async function resolveS3Config(url: URL, warn: (text: string) => void = (
     url.searchParams.get("endpoint") ??
     (env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || profile["endpoint_url"]);
   const endpoint = parseEndpoint(address ?? `https://${AMAZON_GLOBAL_HOSTS[0]}`);
-  if (endpoint === undefined) throw new BlobStoreError(displayUrl, NO_ENDPOINT);
+  if (endpoint === undefined) throw new BlobStoreError(displayUrl, INVALID_ENDPOINT_MESSAGE);
   const path = url.pathname.replace(/^\/+|\/+$/g, "");
   const escapedPrefix = path === "" ? "" : `${path}/`;
-  const trust = await trustWith(env["AWS_CA_BUNDLE"] || profile["ca_bundle"], warn);
+  const trust = await createTrustContext(env["AWS_CA_BUNDLE"] || profile["ca_bundle"], warn);
   const connections = { trust, proxies: readProxySettings(env, "S3", warn) };
   const endpointPath = endpointBasePath(endpoint, url.host, warn);
   return {
@@ -126,7 +126,7 @@ async function readActiveProfile(displayUrl: string, warn: (text: string) => voi
  * Returns the SDK's chain of credentials, but in the order of the AWS command line: keys in variables come before `AWS_PROFILE`, and a
  * web identity comes before the profile `default`.
  */
-async function createKeySource(region: string, connections: Connections): Promise<KeySource> {
+async function createKeySource(region: string, connections: ConnectionSettings): Promise<KeySource> {
   const { env } = process;
   // A Secret of Kubernetes that was made from a file often ends with a newline.
   const accessKeyId = env["AWS_ACCESS_KEY_ID"]?.trim();

@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { useAwsEnvironment } from "../../testing/aws-environment";
-import { contentOf, listed, streamOfChunks } from "../../testing/blob-store.contract";
-import type { BlobStore, BlobStoreLocation } from "./blob-store";
+import { contentOf, listBlobs, streamOfChunks } from "../../testing/blob-store.contract";
+import type { BlobStore, UnopenedBlobStore } from "./blob-store";
 import { DeferredBlobStore } from "./deferred-blob-store";
 import { BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
 import { S3BlobStore } from "./s3-blob-store";
@@ -28,7 +28,7 @@ beforeEach(() => useAwsEnvironment({ AWS_ACCESS_KEY_ID: "k", AWS_SECRET_ACCESS_K
 afterEach(() => jest.restoreAllMocks());
 afterAll(() => server.close().closeAllConnections());
 
-function locate(limits: Partial<S3Limits> = {}): Promise<BlobStoreLocation> {
+function locate(limits: Partial<S3Limits> = {}): Promise<UnopenedBlobStore> {
   const address = new URL(`s3://b?endpoint=http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   return S3BlobStore.locate(address, { firstPauseMs: 0, hedgeMs: Infinity, ...limits });
 }
@@ -99,7 +99,7 @@ describe("an urgent write", () => {
       responses[winner]!.end();
       await Promise.all([writing, aborted]);
       expect(requests).toEqual(["PUT /b/a", "PUT /b/a"]);
-      expect(store.trouble).toBeUndefined();
+      expect(store.retryReason).toBeUndefined();
     },
   );
 
@@ -153,26 +153,26 @@ describe("a listing", () => {
 
   it("goes on after an empty page", async () => {
     await using store = await open([page(["a"], truncated("1")), page([], truncated("2")), page(["b"])]);
-    expect((await listed(store, "")).map(({ name }) => name)).toEqual(["a", "b"]);
+    expect((await listBlobs(store, "")).map(({ name }) => name)).toEqual(["a", "b"]);
   });
 
   it.each([[[undefined]], [[""]], [["1", "1"]], [["1", "2", "1"]]])(
     "fails if it is truncated with the tokens %j",
     async (tokens) => {
       await using store = await open([...tokens.map((token) => page(["a"], truncated(token))), page([])]);
-      await expect(listed(store, "")).rejects.toThrow("no new continuation token");
+      await expect(listBlobs(store, "")).rejects.toThrow("no new continuation token");
     },
   );
 
   it("marks the objects of archive classes", async () => {
     await using store = await open([page(["a=GLACIER", "b=DEEP_ARCHIVE", "c=GLACIER_IR", "d"])]);
-    const marks = (await listed(store, "")).map(({ mayBeUnreadable }) => mayBeUnreadable);
+    const marks = (await listBlobs(store, "")).map(({ mayBeUnreadable }) => mayBeUnreadable);
     expect(marks).toEqual([true, true, undefined, undefined]);
   });
 
   it("ignores keys that are no blob names", async () => {
     await using store = await open([page(["a/", "a//b", "a/.b", "a/b c", "a/&#x1;", "a/ä", "a/b"])]);
-    expect((await listed(store, "a/")).map(({ name }) => name)).toEqual(["a/b"]);
+    expect((await listBlobs(store, "a/")).map(({ name }) => name)).toEqual(["a/b"]);
   });
 });
 
@@ -235,11 +235,11 @@ describe("the trouble of a store", () => {
     const troubles: unknown[] = [];
     for (const [at, status] of [503, 502, 200].entries()) {
       const response = await attempts[at]!.arrived;
-      troubles.push(store.trouble);
+      troubles.push(store.retryReason);
       response.writeHead(status).end();
     }
     await done;
-    expect([...troubles, store.trouble]).toEqual([
+    expect([...troubles, store.retryReason]).toEqual([
       undefined,
       "the server answers 503 Service Unavailable",
       "the server answers 502 Bad Gateway",
@@ -253,10 +253,10 @@ describe("the trouble of a store", () => {
     const failing = store.delete("a");
     const response = await arrived;
     await store.delete("b");
-    expect(store.trouble).toContain("503");
+    expect(store.retryReason).toContain("503");
     response.writeHead(409).end();
     await expect(failing).rejects.toThrow("409");
-    expect(store.trouble).toBeUndefined();
+    expect(store.retryReason).toBeUndefined();
   });
 
   it("lasts from a broken read until its next bytes", async () => {
@@ -270,10 +270,10 @@ describe("the trouble of a store", () => {
     broken.destroy();
     const rest = reader.next();
     const response = await second.arrived;
-    expect(store.trouble).toContain("ECONNRESET");
+    expect(store.retryReason).toContain("ECONNRESET");
     response.writeHead(206).end("2");
     await rest;
-    expect(store.trouble).toBeUndefined();
+    expect(store.retryReason).toBeUndefined();
     await reader.return?.();
   });
 
@@ -283,10 +283,10 @@ describe("the trouble of a store", () => {
     await using store = new DeferredBlobStore(await locate());
     const opening = store.open();
     const response = await arrived;
-    expect(store.trouble).toContain("503");
+    expect(store.retryReason).toContain("503");
     response.end();
     await opening;
-    expect(store.trouble).toBeUndefined();
+    expect(store.retryReason).toBeUndefined();
   });
 });
 
@@ -294,7 +294,7 @@ describe("a listing", () => {
   it("outlasts a request for an object that the server leaves unanswered for as long", async () => {
     const [listing, read] = [held(), held()];
     const store = await open([listing.handler, read.handler], { idleMs: 500 });
-    const blobs = listed(store, "");
+    const blobs = listBlobs(store, "");
     const response = await listing.arrived;
     await contentOf(store, "a");
     page(["a"])(response, response.req);
@@ -305,7 +305,7 @@ describe("a listing", () => {
   it("lets the server skip names and directories", async () => {
     const [asked, directories] = [held(), new Array<string>()];
     const store = await open([asked.handler]);
-    const blobs = listed(store, "", undefined, {
+    const blobs = listBlobs(store, "", undefined, {
       startAfter: "a/1",
       onDirectory: (one) => directories.push(one),
     });

@@ -1,5 +1,5 @@
 /** The retry status of one request. Dispose of it when the request ends. */
-export interface RequestTrouble extends Disposable {
+export interface RetryStatus extends Disposable {
   /** Records that an attempt failed, and that another one follows. */
   recordFailure(reason: string): void;
   /** The request makes progress again. */
@@ -7,22 +7,22 @@ export interface RequestTrouble extends Disposable {
 }
 
 /** Tracks which requests are being retried, and why. */
-export class S3Troubles {
+export class S3RetryTracker {
   /** In the order of their last failures. */
-  readonly #reasons = new Map<RequestTrouble, string>();
+  readonly #reasons = new Map<RetryStatus, string>();
 
   /** The reason of the last failure among the requests that are being retried. */
-  get last(): string | undefined {
+  get lastReason(): string | undefined {
     return [...this.#reasons.values()].at(-1);
   }
 
-  trackRequest(): RequestTrouble {
+  trackRequest(): RetryStatus {
     const clear = (): void => void this.#reasons.delete(request);
     const recordFailure = (reason: string): void => {
       clear();
       this.#reasons.set(request, reason);
     };
-    const request: RequestTrouble = { recordFailure, clear, [Symbol.dispose]: clear };
+    const request: RetryStatus = { recordFailure, clear, [Symbol.dispose]: clear };
     return request;
   }
 }

@@ -55,6 +55,6 @@ export function guessFork(
 }
 
 /** Returns the backups that a chain may consist of. An earlier build may have continued the chain of another cluster with the same id. */
-export function possibleLinks<B>(histories: readonly { readonly made: readonly B[] }[]): B[] {
-  return histories.flatMap(({ made }) => made);
+export function chainCandidates<B>(histories: readonly { readonly ownBackups: readonly B[] }[]): B[] {
+  return histories.flatMap(({ ownBackups: made }) => made);
 }

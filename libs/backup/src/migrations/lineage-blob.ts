@@ -2,7 +2,7 @@
 import * as z from "zod";
 import type { BackupKey } from "../backup-key";
 import { HISTORY_FIELDS, type BackupLineage } from "../lineage";
-import { isSealed } from "../seal";
+import { isSealValid } from "../seal";
 
 const history = z.object(HISTORY_FIELDS);
 
@@ -13,7 +13,7 @@ export function decodeLineageBlob(
   key: BackupKey | undefined,
 ): BackupLineage {
   const [body = "", seal = ""] = Buffer.from(bytes).toString("utf8").split("\n");
-  if ((backup.encryption === undefined || key !== undefined) && !isSealed(body, seal, key)) return {};
+  if ((backup.encryption === undefined || key !== undefined) && !isSealValid(body, seal, key)) return {};
   const { lineage, ...rest } = history.parse(parseHistoryFields(body, backup.id));
   return lineage ? { ...rest, lineage: { ...lineage, clusterId: backup.clusterId } } : {};
 }

@@ -21,4 +21,4 @@ export const backgroundClock: Clock = {
 export const systemScheduler: Scheduler = { post: (task) => void setImmediate(task) };
 
 /** Runs a task with `process.nextTick`, right after the current callback. That saves an event loop iteration, but no I/O is handled in between. */
-export const promptScheduler: Scheduler = { post: (task) => process.nextTick(task) };
+export const nextTickScheduler: Scheduler = { post: (task) => process.nextTick(task) };

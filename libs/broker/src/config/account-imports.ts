@@ -6,7 +6,7 @@ import { quoted } from "./broker-config";
 export interface ImportingAccount {
   readonly name: string;
   /** For each of its users, the subject token that identifies the user's inboxes. */
-  readonly logins: readonly string[];
+  readonly inboxTokens: readonly string[];
   /** The key prefixes whose change events the account may subscribe to. Default: all events that are published. */
   readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
@@ -23,13 +23,13 @@ export interface ClusterAccount {
   readonly cluster: ClusterName;
   readonly name: string;
   /** The subject tokens that identify the inboxes of its gateways and fan-outs. */
-  readonly servers: readonly string[];
+  readonly serverInboxTokens: readonly string[];
 }
 
 /** Returns the subjects that must be exported between the two accounts. Requests are exported as streams too, not as services. The broker then keeps their reply subjects, so a response may have several parts and take any time. No subject may match one of the other direction, or the broker finds an import cycle. */
 export function accountStreams(own: ClusterAccount, other: ImportingAccount): AccountStream[] {
   const subjects = new Subjects(own.cluster);
-  const permissions = other.logins.map((user) =>
+  const permissions = other.inboxTokens.map((user) =>
     brokerPermissions(own.cluster, { roles: ["client"], user, eventPrefixes: other.eventPrefixes }),
   );
   const requests = permissions
@@ -37,7 +37,7 @@ export function accountStreams(own: ClusterAccount, other: ImportingAccount): Ac
     .filter((subject) => !subject.startsWith("$SRV.") && !subject.startsWith(subjects.inbox("")));
   const toCluster = [
     ...requests,
-    ...own.servers.map((login) => `${subjects.inbox(login)}.*.s.*`),
+    ...own.serverInboxTokens.map((login) => `${subjects.inbox(login)}.*.s.*`),
     `$SRV.*.${SERVICE_NAME.gateway}`,
   ];
   const fromCluster = permissions.flatMap(({ subscribe }) => subscribe.map(({ subject }) => subject));
@@ -48,7 +48,7 @@ export function accountStreams(own: ClusterAccount, other: ImportingAccount): Ac
 }
 
 /** Returns the exports and imports of one account, for its block in the configuration of nats-server. */
-export function streamsText(account: string, streams: readonly AccountStream[]): string {
+export function formatExportsAndImports(account: string, streams: readonly AccountStream[]): string {
   const exportsBySubject = Map.groupBy(
     streams.filter(({ from }) => from === account),
     ({ subject }) => subject,

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { applicationLogins, listApplications } from "./application-secrets";
+import { readApplicationLogins, writeSecretList } from "./application-secrets";
 import { writeNewCredentials } from "./credential-files";
 
 describe("applicationLogins", () => {
@@ -13,8 +13,8 @@ describe("applicationLogins", () => {
     const keys = ["client-b", "client-a"].map((name) => writeNewCredentials(join(directory, `${name}.nkey`)));
     writeNewCredentials(join(directory, "admin-ops.nkey"));
     writeFileSync(join(directory, "notes"), "");
-    listApplications(directory, ["client-a", "client-b", "admin-ops"], []);
-    expect(applicationLogins(directory)).toEqual([
+    writeSecretList(directory, ["client-a", "client-b", "admin-ops"], []);
+    expect(readApplicationLogins(directory)).toEqual([
       { name: "client-a", roles: ["client"], publicKey: keys[1] },
       { name: "client-b", roles: ["client"], publicKey: keys[0] },
     ]);
@@ -26,7 +26,7 @@ describe("applicationLogins", () => {
     const admitted = (list: string | Buffer) => {
       for (const name of ["client-a", "client-b"]) writeNewCredentials(join(directory, `${name}.nkey`));
       writeFileSync(join(directory, "applications.txt"), list);
-      return applicationLogins(directory).map(({ name }) => name);
+      return readApplicationLogins(directory).map(({ name }) => name);
     };
 
     it.each([
@@ -54,15 +54,15 @@ describe("applicationLogins", () => {
   it("doesn't lift a restriction whose file can't be read", () => {
     writeNewCredentials(join(directory, "client-a.nkey"));
     symlinkSync("client-a.events", join(directory, "client-a.events"));
-    listApplications(directory, ["client-a"], []);
-    expect(() => applicationLogins(directory)).toThrow("ELOOP");
+    writeSecretList(directory, ["client-a"], []);
+    expect(() => readApplicationLogins(directory)).toThrow("ELOOP");
   });
 
   it("refuses a directory without secrets, which would lock out all applications", () => {
-    expect(() => applicationLogins(directory)).toThrow("has no secret of an application");
-    expect(() => applicationLogins(join(directory, "none"))).toThrow("cannot read the directory");
+    expect(() => readApplicationLogins(directory)).toThrow("has no secret of an application");
+    expect(() => readApplicationLogins(join(directory, "none"))).toThrow("cannot read the directory");
     writeFileSync(join(directory, "client-a.nkey"), "nonsense", { mode: 0o600 });
-    listApplications(directory, ["client-a"], []);
-    expect(() => applicationLogins(directory)).toThrow("client-a.nkey");
+    writeSecretList(directory, ["client-a"], []);
+    expect(() => readApplicationLogins(directory)).toThrow("client-a.nkey");
   });
 });

@@ -10,7 +10,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, in a command, or after the operator has changed the files */
 import { readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { editedText, hasErrorCode, messageOf, printable } from "@quorate/base";
+import { decodeTextFile, hasErrorCode, messageOf, printable } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import { eventPrefixBytes } from "@quorate/protocol";
 import { BrokerAccessError, readBrokerIdentity } from "@quorate/transport-nats";
@@ -36,7 +36,7 @@ const LIST_END = "# Written by `quorate broker-config` for members with --nats-c
  * @param earlierUsers The users of the previous run. Members may still have secrets that were deleted here.
  * @returns The paths of the secrets that are newly removed, and still in the directory.
  */
-export function listApplications(
+export function writeSecretList(
   directory: string,
   users: readonly string[],
   earlierUsers: readonly string[],
@@ -64,7 +64,7 @@ export function listApplications(
  * @param options `mayBeEmpty`: missing secrets are no error. `list`: used in place of the directory's list.
  * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the list or the secrets are missing.
  */
-export function applicationLogins(
+export function readApplicationLogins(
   directory: string,
   onUnlisted?: (path: string) => void,
   options: { readonly mayBeEmpty?: boolean; readonly list?: SecretList | undefined } = {},
@@ -137,7 +137,7 @@ function linesWithoutComments(text: string): string[] {
 function readListText(directory: string): string | undefined {
   const path = join(directory, LIST_FILE);
   try {
-    return editedText(readSmallFile(path));
+    return decodeTextFile(readSmallFile(path));
   } catch (cause) {
     if (hasErrorCode(cause, ["ENOENT", "ENOTDIR"])) return undefined;
     throw new BrokerAccessError(`--nats-clients: cannot read ${path}: ${messageOf(cause)}`, { cause });

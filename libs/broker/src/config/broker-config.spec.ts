@@ -1,6 +1,6 @@
 import { parseClusterName } from "@quorate/protocol";
 import { brokerConfig, withRoutes, type BrokerPlan, type RoutesPlan } from "./broker-config";
-import { brokerUsersText } from "./broker-users";
+import { formatBrokerUsers } from "./broker-users";
 
 const ROUTES: RoutesPlan = {
   cluster: "c",
@@ -12,7 +12,7 @@ const PLAN: BrokerPlan = {
   name: "m1",
   listenUrl: "nats://127.0.0.1:4222",
   routes: ROUTES,
-  users: brokerUsersText({ cluster: parseClusterName("c"), logins: [], allowsAnonymous: true }),
+  users: formatBrokerUsers({ cluster: parseClusterName("c"), logins: [], allowsAnonymous: true }),
 };
 
 describe("brokerConfig", () => {

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
-import { withZoneSign } from "@quorate/options";
+import { withZoneSeparator } from "@quorate/options";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
-import { HANDSHAKE_MS } from "@quorate/tls";
+import { HANDSHAKE_TIMEOUT_MS } from "@quorate/tls";
 
 /** The settings from which the configuration of a member's nats-server is generated. */
 export interface BrokerPlan {
@@ -122,7 +122,7 @@ function tlsLines({ cert, key, trustedCa, cipherSuites }: BrokerTls): string[] {
     `    ca_file: ${quoted(trustedCa)}`,
     "    verify: true",
     ...(cipherSuites === undefined ? [] : [`    cipher_suites: [${cipherSuites.map(quoted).join(", ")}]`]),
-    `    timeout: ${HANDSHAKE_MS / 1000}`,
+    `    timeout: ${HANDSHAKE_TIMEOUT_MS / 1000}`,
     "  }",
   ];
 }
@@ -152,12 +152,12 @@ function routesLine(peers: readonly string[]): string {
 }
 
 function hostAndPort(url: string): string {
-  return withZoneSign(authority(url), "%");
+  return withZoneSeparator(authority(url), "%");
 }
 
 /** Like {@link hostAndPort}, for an address that a broker reads as part of a URL. */
 function authority(url: string): string {
-  return withZoneSign(url.slice(url.indexOf("://") + 3).replace(/\/$/, ""), "%25");
+  return withZoneSeparator(url.slice(url.indexOf("://") + 3).replace(/\/$/, ""), "%25");
 }
 
 /** Returns a string for the configuration. JSON has the same syntax except for `\uXXXX`, which is not needed here. */

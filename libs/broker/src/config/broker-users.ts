@@ -38,7 +38,7 @@ const REQUEST_GROUPS = ["kv", "lease", "auth", "lock", "election", "cluster", "m
  *
  * @throws {TypeError} Two keys have the same beginning, so these users would share their inboxes.
  */
-export function brokerUsersText({
+export function formatBrokerUsers({
   cluster,
   logins,
   allowsAnonymous,
@@ -59,7 +59,7 @@ export function brokerUsersText({
   return usesNoAuthUser ? `no_auth_user: ${quoted(ANONYMOUS_USER)}\n${text}` : text;
 }
 
-/** Returns a configuration with other applications than before. @throws {TypeError} As {@link brokerUsersText}. */
+/** Returns a configuration with other applications than before. @throws {TypeError} As {@link formatBrokerUsers}. */
 export function withApplications(
   config: string,
   cluster: ClusterName,
@@ -70,8 +70,8 @@ export function withApplications(
     .replace(/^ {2}users: \[$/m, (start) => [start, ...formatLogins(cluster, logins)].join("\n"));
 }
 
-/** Returns the same users for the block of an account. @throws {TypeError} As {@link brokerUsersText}. */
-export function accountUsersText(cluster: ClusterName, logins: readonly BrokerLogin[]): string {
+/** Returns the same users for the block of an account. @throws {TypeError} As {@link formatBrokerUsers}. */
+export function formatAccountUsers(cluster: ClusterName, logins: readonly BrokerLogin[]): string {
   return ["users: [", ...formatLogins(cluster, logins), "]", ""].join("\n");
 }
 
@@ -100,7 +100,7 @@ function formatLogins(cluster: ClusterName, logins: readonly BrokerLogin[]): str
  * @param serviceKey The public key that all services share.
  * @param password The password with which the NATS proxy logs the applications in.
  */
-export function developmentUsersText(cluster: string, serviceKey: string, password: string): string {
+export function formatDevelopmentUsers(cluster: string, serviceKey: string, password: string): string {
   const denied = (subjects: readonly string[]): { deny: string[] } => ({
     deny: [
       `${REFUSED_PREFIX}.>`,

@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, in a command, or once after the operator has changed the files */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { editedText, hasErrorCode, messageOf } from "@quorate/base";
+import { decodeTextFile, hasErrorCode, messageOf } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import { isEventPrefix } from "@quorate/protocol";
 import { BrokerAccessError, newBrokerCredentials, readPublicKey } from "@quorate/transport-nats";
@@ -63,7 +63,7 @@ export function readEventPrefixes(directory: string, name: string): string[] | u
   const path = join(directory, `${name}.events`);
   let text: string;
   try {
-    text = editedText(readSmallFile(path));
+    text = decodeTextFile(readSmallFile(path));
   } catch (cause) {
     if (hasErrorCode(cause, ["ENOENT"])) return undefined;
     throw new BrokerAccessError(`cannot read ${path}: ${messageOf(cause)}`, { cause });

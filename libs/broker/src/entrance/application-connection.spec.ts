@@ -54,8 +54,8 @@ function entrance({ hasTurns = false, isShort = false } = {}) {
     clock,
     incomplete: new IncompleteRequests({ bytesMax: hasTurns ? Infinity : 250_000, timeoutMs: 30_000 }, clock),
     largeRequests: hasTurns ? new LargeRequests(100_000, clock) : undefined,
-    unread: new UnreadMessages(500_000, { ...NO_PRESSURE, isShort }, clock, () => undefined),
-    metBug: jest.fn(),
+    unread: new UnreadMessages(500_000, { ...NO_PRESSURE, isUnderPressure: isShort }, clock, () => undefined),
+    onBug: jest.fn(),
   };
 }
 
@@ -71,7 +71,7 @@ function connect(shared = entrance(), hasSecret = false, inboxPrefix = hasSecret
       ...{ client: client.socket, broker: broker.socket, clock, scheduler: clock },
       gateway: () => ({
         flush,
-        takes: (subject) => state.serves && subject.startsWith("quorate.c.kv."),
+        accepts: (subject) => state.serves && subject.startsWith("quorate.c.kv."),
         call: ({ payload, headers }, respond) =>
           state.serves && calls.push({ value: decodeUtf8(payload), headers, respond }) > 0,
       }),
@@ -420,6 +420,6 @@ describe("ApplicationConnection", () => {
       throw bug;
     };
     await client.sends(put("v"));
-    expect([client.socket.destroyed, shared.metBug.mock.calls]).toEqual([true, [[bug]]]);
+    expect([client.socket.destroyed, shared.onBug.mock.calls]).toEqual([true, [[bug]]]);
   });
 });

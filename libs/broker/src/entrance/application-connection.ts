@@ -16,10 +16,10 @@
  */
 import type { Duplex } from "node:stream";
 import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
-import { NO_ROOM, serviceErrorHeaders, subjectMatches, type Headers } from "@quorate/transport";
+import { NO_MEMORY_ERROR, serviceErrorHeaders, subjectMatches, type Headers } from "@quorate/transport";
 import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
 import type { ResponseWriter, GatewayLink } from "./gateway-link";
-import { parseNatsCommand, guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
+import { parseNatsCommand, parseGuardedCommand, type NatsCommand, type InboxGuardOptions } from "./inbox-guard";
 import { needsQuorum } from "./lame-duck";
 import { LINE_END, NatsPipe } from "./nats-pipe";
 import { StandInPongs } from "./stand-in-pongs";
@@ -42,21 +42,21 @@ export interface ApplicationConnectionDependencies extends UploadLimits {
   /** The client's own connection to the broker, on which its login was sent. */
   readonly broker: Duplex;
   /** The gateway of this process. `undefined`: the broker must get all requests. */
-  readonly gateway: () => Pick<GatewayLink, "takes" | "call" | "flush"> | undefined;
+  readonly gateway: () => Pick<GatewayLink, "accepts" | "call" | "flush"> | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly unread: UnreadMessages;
   /** Called with each INFO line that the broker sends after the first. */
-  readonly informed?: (line: string) => void;
+  readonly onInfo?: (line: string) => void;
   /** Called at the broker's first pong, which shows that it has accepted the login. */
-  readonly accepted?: () => void;
+  readonly onLoginAccepted?: () => void;
   /** Called with an unexpected exception, which has ended the connection. */
-  readonly metBug: (error: unknown) => void;
+  readonly onBug: (error: unknown) => void;
 }
 
 /** A message of the client whose payload is being read. */
 interface IncomingMessage {
-  readonly command: Command;
+  readonly command: NatsCommand;
   /** The id of the client's subscription for the response, if this is a request for the gateway. */
   readonly sid: string | undefined;
 }
@@ -116,7 +116,7 @@ export class ApplicationConnection {
     private readonly options: ApplicationConnectionOptions,
     private readonly dependencies: ApplicationConnectionDependencies,
   ) {
-    const { client, broker, clock, metBug, incomplete, largeRequests: turns, unread } = dependencies;
+    const { client, broker, clock, onBug: metBug, incomplete, largeRequests: turns, unread } = dependencies;
     this.#inboxPrefix = options.inboxPrefix;
     this.#brokerKeepaliveAt = clock.now();
     this.#pongs = new StandInPongs(client, clock);
@@ -125,17 +125,17 @@ export class ApplicationConnection {
       lineBytesMax: options.hasSecret ? 2 * LINE_BYTES_MAX : LINE_BYTES_MAX,
       line: (text) => this.#handleClientLine(text),
       payload: (bytes, isLast) => this.#handleClientPayload(bytes, isLast),
-      metBug,
+      onBug: metBug,
     });
     this.#toClient = new NatsPipe(broker, client, {
       lineBytesMax: Infinity,
       line: (text) => this.#handleBrokerLine(text),
-      payload: (bytes) => this.#toClient.pass(bytes),
-      metBug,
-      wrote: () => unread.recordWrite(client),
+      payload: (bytes) => this.#toClient.forward(bytes),
+      onBug: metBug,
+      onWrite: () => unread.recordWrite(client),
     });
     const onRefused = (why: "too-late" | "too-many"): void => this.#refuse(why);
-    this.#upload = new Upload(options.address, { incomplete, largeRequests: turns, pipe: this.#toBroker, refused: onRefused });
+    this.#upload = new Upload(options.address, { incomplete, largeRequests: turns, pipe: this.#toBroker, onRefused });
     unread.register(client, (subject) => this.#findInboxSid(subject) !== undefined);
     client.on("drain", () => unread.forget(client));
     client.once("close", () => {
@@ -152,17 +152,17 @@ export class ApplicationConnection {
   }
 
   /** Sends the client a line of the protocol. Returns false if it is in the middle of a message, or doesn't read. */
-  tell(line: string): boolean {
+  sendLine(line: string): boolean {
     return this.#toClient.insert([utf8(line)], UNSENT_BYTES_MAX);
   }
 
   #handleClientLine(text: string): number | undefined {
     const { hasSecret } = this.options;
-    const command = hasSecret ? parseNatsCommand(text) : guardedCommand(text, this.options);
+    const command = hasSecret ? parseNatsCommand(text) : parseGuardedCommand(text, this.options);
     if (command === undefined) {
       if (!hasSecret) return undefined;
       this.#disableBypass(); // the line may be a login as another user
-      this.#toBroker.pass(text);
+      this.#toBroker.forward(text);
       return 0;
     }
     const { args, payloadBytes: bytes } = command;
@@ -170,7 +170,7 @@ export class ApplicationConnection {
     if (bytes === undefined || bytes > Math.max(this.options.payloadBytesMax, REQUEST_BYTES_MAX))
       this.#forwardToBroker(command);
     else {
-      const isForGateway = this.dependencies.gateway()?.takes(args[0]!) === true;
+      const isForGateway = this.dependencies.gateway()?.accepts(args[0]!) === true;
       const sid = isForGateway ? this.#findResponseSid(command) : undefined;
       this.#message = { command, sid };
       if (sid !== undefined && this.#isBrokerBehind) this.#awaitBroker();
@@ -189,16 +189,16 @@ export class ApplicationConnection {
     const { command } = this.#message!;
     const { client, gateway } = this.dependencies;
     const sid = reason === "too-many" && gateway() !== undefined ? this.#findResponseSid(command) : undefined;
-    const headers = { ...serviceErrorHeaders(NO_ROOM), "Retry-After": "1" };
+    const headers = { ...serviceErrorHeaders(NO_MEMORY_ERROR), "Retry-After": "1" };
     if (sid !== undefined && this.#writeResponse(command.reply!, sid, EMPTY_BYTES, undefined, headers)) return;
-    const line = `-ERR '${reason === "too-many" ? NO_ROOM.message : UPLOAD_TIMEOUT_MESSAGE}'${LINE_END}`;
-    if (this.tell(line)) client.uncork();
+    const line = `-ERR '${reason === "too-many" ? NO_MEMORY_ERROR.message : UPLOAD_TIMEOUT_MESSAGE}'${LINE_END}`;
+    if (this.sendLine(line)) client.uncork();
     client.destroy();
   }
 
-  #forwardToBroker({ verb, args, reply }: Command): void {
+  #forwardToBroker({ verb, args, reply }: NatsCommand): void {
     // The line is rebuilt from the parsed command, so the broker can't parse it differently.
-    this.#toBroker.pass([verb, ...args].join(" ") + LINE_END);
+    this.#toBroker.forward([verb, ...args].join(" ") + LINE_END);
     const [first = ""] = args;
     if (verb === "PING") this.#unansweredPings += 1;
     else if (verb === "UNSUB") this.#inboxes.delete(first);
@@ -226,7 +226,7 @@ export class ApplicationConnection {
   }
 
   /** Returns the id of the one subscription that gets the response to this request, or `undefined` if there isn't exactly one. */
-  #findResponseSid({ args: [subject = ""], reply }: Command): string | undefined {
+  #findResponseSid({ args: [subject = ""], reply }: NatsCommand): string | undefined {
     if (reply === undefined || !ASCII_SUBJECT.test(subject) || !ASCII_SUBJECT.test(reply)) return undefined;
     return this.#findInboxSid(reply);
   }
@@ -244,7 +244,7 @@ export class ApplicationConnection {
 
   #handleBrokerLine(text: string): number {
     if (text === PONG) this.#handleBrokerPong();
-    else if (text.startsWith("INFO ")) this.dependencies.informed?.(text);
+    else if (text.startsWith("INFO ")) this.dependencies.onInfo?.(text);
     // While the client's message waits here, its pong is stuck behind that message. The broker gets only complete messages, so a pong can be inserted at any time.
     if (text === PING && (this.#pongs.isClientAlive() || this.#upload.isWaiting))
       this.dependencies.broker.write(PONG);
@@ -255,7 +255,7 @@ export class ApplicationConnection {
       Promise.resolve(this.dependencies.gateway()?.flush()).then(release, release);
       return 0;
     }
-    this.#toClient.pass(text);
+    this.#toClient.forward(text);
     const bytes = MESSAGE_LINE.exec(text)?.[1];
     return bytes === undefined ? 0 : Number(bytes) + LINE_END.length;
   }
@@ -264,11 +264,11 @@ export class ApplicationConnection {
     this.#unansweredPings -= 1;
     if (this.#isLoginAccepted) return;
     this.#isLoginAccepted = true;
-    this.dependencies.accepted?.();
+    this.dependencies.onLoginAccepted?.();
   }
 
   #handleClientPayload(bytes: Buffer, isLast: boolean): void {
-    if (this.#message === undefined) return this.#toBroker.pass(bytes);
+    if (this.#message === undefined) return this.#toBroker.forward(bytes);
     const { command, sid } = this.#message;
     const payload = this.#upload.add(bytes, isLast);
     if (!isLast) return this.#keepAliveDuringUpload();
@@ -279,11 +279,11 @@ export class ApplicationConnection {
     if (sid !== undefined && this.#inboxes.has(sid) && this.#callGateway(command, sid, payload))
       return this.#afterBypassedRequest();
     this.#forwardToBroker(command);
-    this.#toBroker.pass(payload);
+    this.#toBroker.forward(payload);
   }
 
   /** @returns False if the gateway has stopped meanwhile, or if the message is malformed. The broker then tells the client. */
-  #callGateway(command: Command, sid: string, bytes: Buffer): boolean {
+  #callGateway(command: NatsCommand, sid: string, bytes: Buffer): boolean {
     const { args, reply = "", headerBytes } = command;
     const end = bytes.length - LINE_END.length;
     if (bytes.toString("latin1", end) !== LINE_END || headerBytes > end) return false;
@@ -305,7 +305,7 @@ export class ApplicationConnection {
     this.#uploadKeepaliveAt ??= now;
     if (now - this.#uploadKeepaliveAt < UPLOAD_KEEPALIVE_MS) return;
     this.#uploadKeepaliveAt = now;
-    this.tell(PING);
+    this.sendLine(PING);
   }
 
   #afterBypassedRequest(): void {
@@ -321,7 +321,7 @@ export class ApplicationConnection {
     const now = this.dependencies.clock.now();
     if (now - this.#brokerKeepaliveAt < BROKER_KEEPALIVE_MS) return;
     this.#brokerKeepaliveAt = now;
-    this.#toBroker.pass(PONG);
+    this.#toBroker.forward(PONG);
   }
 
   #writeResponse(subject: string, sid: string, payload: Uint8Array, reply?: string, headers?: Headers): boolean {

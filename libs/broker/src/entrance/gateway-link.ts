@@ -32,11 +32,11 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   /** Gets the messages to the gateway's inbox. */
   #inboxReceiver: LinkReceiver | undefined;
 
-  /** @param serving Called once the gateway serves requests on this link. */
+  /** @param onServing Called once the gateway serves requests on this link. */
   constructor(
     link: BrokerLink,
     cluster: ClusterName,
-    private readonly serving: (link: GatewayLink) => void,
+    private readonly onServing: (link: GatewayLink) => void,
     private readonly unread: Pick<UnreadMessages, "bytesFor">,
   ) {
     super(link);
@@ -44,7 +44,7 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   }
 
   /** True if the gateway may accept a request to `subject` directly. That can still depend on the payload. */
-  takes(subject: string): boolean {
+  accepts(subject: string): boolean {
     return this.#findReceiver(subject, () => false) !== undefined;
   }
 
@@ -77,7 +77,7 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
         handle.countRequest(endpoint.name, () => endpoint.receive(message));
       this.#endpoints.set(endpoint.subject, { ...endpoint, receive });
     }
-    this.serving(this);
+    this.onServing(this);
     return {
       ...handle,
       stop: () => {

@@ -1,8 +1,8 @@
-import { guardedCommand } from "./inbox-guard";
+import { parseGuardedCommand } from "./inbox-guard";
 
 /** Returns the words that the broker gets. */
 function passed(line: string, sharesInboxes = false): string | undefined {
-  const command = guardedCommand(line, { sharesInboxes });
+  const command = parseGuardedCommand(line, { sharesInboxes });
   return command && [command.verb, ...command.args].join(" ");
 }
 

@@ -10,7 +10,7 @@ export interface InboxGuardOptions {
 }
 
 /** A parsed line of the NATS protocol that a client has sent. */
-export interface Command {
+export interface NatsCommand {
   readonly verb: string;
   readonly args: readonly string[];
   readonly reply?: string | undefined;
@@ -37,7 +37,7 @@ const SIZE = /^\d{1,9}$/;
  *
  * @returns `undefined` if the line is no command of a client.
  */
-export function guardedCommand(line: string, options: InboxGuardOptions): Command | undefined {
+export function parseGuardedCommand(line: string, options: InboxGuardOptions): NatsCommand | undefined {
   const command = parseNatsCommand(line);
   if (command === undefined) return undefined;
   const { verb, args, reply } = command;
@@ -47,7 +47,7 @@ export function guardedCommand(line: string, options: InboxGuardOptions): Comman
 }
 
 /** Parses a client's line like {@link parseGuardedCommand}, but forbids nothing. */
-export function parseNatsCommand(line: string): Command | undefined {
+export function parseNatsCommand(line: string): NatsCommand | undefined {
   const [first = "", ...args] = line.match(/[^ \t\r\n]+/g) ?? [];
   const verb = first.toUpperCase();
   const [min, max] = ARGUMENT_COUNTS.get(verb) ?? [];

@@ -46,10 +46,10 @@ describe("a member that is cut off", () => {
   it("sends away those who use the quorum, and names the brokers that it has lost", () => {
     const { duck, come, pass } = start();
     const [writer, reader] = [come(true), come(false)];
-    duck.announced(["a:1", "b:1", "removed:1"]);
-    duck.announced(["a:1", "b:1"]);
+    duck.updateBrokerUrls(["a:1", "b:1", "removed:1"]);
+    duck.updateBrokerUrls(["a:1", "b:1"]);
     pass(61_000, false);
-    duck.announced(["a:1"]);
+    duck.updateBrokerUrls(["a:1"]);
     pass(5000, false);
     expect(writer.notify).not.toHaveBeenCalled();
 

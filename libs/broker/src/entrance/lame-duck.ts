@@ -83,7 +83,7 @@ export class LameDuck {
   }
 
   /** Called with the `connect_urls` of each INFO of the broker. */
-  announced(urls: unknown): void {
+  updateBrokerUrls(urls: unknown): void {
     const now = this.clock.now();
     for (const [url, withdrawnAt] of this.#urls) this.#urls.set(url, Math.min(withdrawnAt, now));
     for (const url of Array.isArray(urls) ? urls.map(String) : []) this.#urls.set(url, Infinity);

@@ -11,7 +11,7 @@ function start() {
     enter: (name: string): Login => {
       const login = {
         begin: () => void events.push(`${name} begins`),
-        tooSlow: () => void events.push(`${name} is too slow`),
+        onTimeout: () => void events.push(`${name} is too slow`),
       };
       gate.enter(login);
       return login;

@@ -16,7 +16,7 @@ export interface Login {
   /** Called when the client may be connected to the broker. */
   begin(): void;
   /** Called if a reload waits no longer for this login. */
-  tooSlow(): void;
+  onTimeout(): void;
 }
 
 export class LoginGate {
@@ -52,7 +52,7 @@ export class LoginGate {
     this.#isClosed = true;
     try {
       await this.#untilNoLogins(CLOSED_WAIT_MS);
-      for (const login of takeAll(this.#inProgress)) login.tooSlow();
+      for (const login of takeAll(this.#inProgress)) login.onTimeout();
       await reload();
     } finally {
       this.#isClosed = false;

@@ -7,13 +7,13 @@ import { EMPTY_BYTES, systemClock, decodeUtf8, utf8 } from "@quorate/base";
 import { SILENT_LOGGER } from "@quorate/telemetry";
 import { startNatsServer, testCertificate, testKey, type NatsServer } from "@quorate/testing";
 import { brokerAccess, inboxTokenForKey, NatsTransport, type BrokerSettings } from "@quorate/transport-nats";
-import { brokerUsersText, developmentUsersText } from "../config/broker-users";
+import { formatBrokerUsers, formatDevelopmentUsers } from "../config/broker-users";
 import { writeNewCredentials } from "../config/credential-files";
 import { freePort } from "@quorate/programs";
 import { parseClusterName, SERVICE_NAME, SERVICE_QUEUE } from "@quorate/protocol";
 import { requestOnce, newProbe, type ServiceHandle, type DirectLinkProvider, type Transport } from "@quorate/transport";
 import { ApplicationInboxes } from "./application-inboxes";
-import { NatsEntrance, withLogin } from "./nats-entrance";
+import { NatsProxy, withLogin } from "./nats-entrance";
 
 const cluster = parseClusterName("c");
 const tls = {
@@ -26,7 +26,7 @@ const tls = {
 describe("NatsEntrance", () => {
   let directory: string;
   let broker: NatsServer;
-  let entrance: NatsEntrance;
+  let entrance: NatsProxy;
   let url: string;
   let brokerCredentials: string;
   let gatewayCredentials: string;
@@ -45,12 +45,12 @@ describe("NatsEntrance", () => {
       { name: "till", roles: ["client"], user: "till", password: "right" },
     ] as const;
     const inboxes = new ApplicationInboxes(cluster, logins);
-    entrance = new NatsEntrance(
+    entrance = new NatsProxy(
       { url, brokerUrl: `nats://127.0.0.1:${port}`, tls, inboxes, sharesInboxes: false },
       { logger: SILENT_LOGGER },
     );
     const users = { cluster, logins, allowsAnonymous: true, anonymousPassword: entrance.password };
-    broker = await startNatsServer({ port, config: brokerUsersText(users) });
+    broker = await startNatsServer({ port, config: formatBrokerUsers(users) });
     await entrance.listen();
   });
 
@@ -257,8 +257,8 @@ describe("NatsEntrance", () => {
     const address = `127.0.0.1:${await freePort("127.0.0.1", 0)}`;
     const brokerUrl = `nats://127.0.0.1:${port}`;
     const options = { url: `nats://${address}`, brokerUrl, tls: undefined, sharesInboxes: false, onlyKey };
-    const own = new NatsEntrance(options, { logger: SILENT_LOGGER });
-    const server = await startNatsServer({ port, config: developmentUsersText("c", onlyKey, own.password) });
+    const own = new NatsProxy(options, { logger: SILENT_LOGGER });
+    const server = await startNatsServer({ port, config: formatDevelopmentUsers("c", onlyKey, own.password) });
     const open = (settings: BrokerSettings) => {
       const { login, ...access } = brokerAccess(settings);
       const inboxPrefix = `quorate.c.inbox.${login}`;
@@ -299,7 +299,7 @@ describe("NatsEntrance", () => {
       tls: undefined,
       sharesInboxes: false,
     };
-    const own = new NatsEntrance({ ...options, needsSecret }, { logger: SILENT_LOGGER });
+    const own = new NatsProxy({ ...options, needsSecret }, { logger: SILENT_LOGGER });
     await own.listen();
     const client = connect({ host: "127.0.0.1", port });
     const serverInfo = await new Promise((resolve) => void client.once("data", resolve));
@@ -311,7 +311,7 @@ describe("NatsEntrance", () => {
   it("disconnects clients while the broker is not there", async () => {
     const gone = await freePort("127.0.0.1", 0);
     const other = `tls://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
-    const alone = new NatsEntrance(
+    const alone = new NatsProxy(
       { url: other, brokerUrl: `nats://127.0.0.1:${gone}`, tls, sharesInboxes: false },
       { logger: SILENT_LOGGER },
     );
@@ -328,7 +328,7 @@ describe("NatsEntrance", () => {
     await new Promise<void>((resolve) => endless.listen(0, "127.0.0.1", resolve));
     const { port } = endless.address() as AddressInfo;
     const other = `tls://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
-    const alone = new NatsEntrance(
+    const alone = new NatsProxy(
       { url: other, brokerUrl: `nats://127.0.0.1:${port}`, tls, sharesInboxes: false },
       { logger: SILENT_LOGGER },
     );

@@ -7,8 +7,8 @@ import { incompleteRequests, LargeRequests, memoryBudget, NO_PRESSURE, processMe
 import { parseListenUrl } from "@quorate/options";
 import { ANONYMOUS_USER, parseJson, type ClusterName } from "@quorate/protocol";
 import { logRequestBug } from "@quorate/service";
-import { PROCESS_FILES, type Logger } from "@quorate/telemetry";
-import { TlsTermination, withoutMapping, type TlsOptions } from "@quorate/tls";
+import { FILE_DESCRIPTORS, type Logger } from "@quorate/telemetry";
+import { TlsTermination, unmapIpv4, type TlsOptions } from "@quorate/tls";
 import type { DirectLinkProvider } from "@quorate/transport";
 import { CHOOSES_BROKER } from "@quorate/transport-nats";
 import { announcedUrl, type AdvertisedUrls } from "./announced-url";
@@ -21,7 +21,7 @@ import { LameDuck } from "./lame-duck";
 import { LoginGate, type Login } from "./login-gate";
 import { UnreadMessages } from "./unread-messages";
 
-export interface NatsEntranceOptions extends InboxGuardOptions {
+export interface NatsProxyOptions extends InboxGuardOptions {
   /** Where applications connect: `tls://HOST:PORT` or `nats://HOST:PORT`. */
   readonly url: string;
   /** Address of this member's broker, on the loopback address. */
@@ -38,16 +38,16 @@ export interface NatsEntranceOptions extends InboxGuardOptions {
 interface PendingLogin {
   readonly broker: Socket;
   /** Called when the client's login is passed on to the broker. */
-  readonly sent: () => void;
+  readonly onLoginSent: () => void;
   /** Called when the broker has accepted the login. */
-  readonly accepted: () => void;
+  readonly onLoginAccepted: () => void;
 }
 
 /** The size limit of the INFO and CONNECT lines. No client or broker exceeds it: a login with a JWT has some KiB. */
 const LINE_BYTES_MAX = 64 * 1024;
 
 /** The NATS proxy accepts applications, and connects them with this member's broker. It exists because nats-server can't isolate anonymous clients from each other. nats-server also knows neither certificate revocation lists nor allowed names, and would encrypt the member's own connections too. */
-export class NatsEntrance {
+export class NatsProxy {
   readonly lameDuck = new LameDuck(systemClock);
   /** The password with which the proxy logs in anonymous clients. Other programs on this machine don't know it, so they can't bypass the proxy. */
   readonly password = randomBytes(24).toString("base64url");
@@ -63,7 +63,7 @@ export class NatsEntrance {
 
   /** @throws {TlsFilesError} */
   constructor(
-    private readonly options: NatsEntranceOptions,
+    private readonly options: NatsProxyOptions,
     { logger, revoked }: { readonly logger: Logger; readonly revoked?: () => void },
   ) {
     const memory = processMemory();
@@ -79,7 +79,7 @@ export class NatsEntrance {
       unread: new UnreadMessages(brokerPendingBytes, memory ?? NO_PRESSURE, systemClock, () =>
         memory?.limitReached("unread-answers"),
       ),
-      metBug: (error) => logRequestBug(logger, error),
+      onBug: (error) => logRequestBug(logger, error),
     };
     this.#termination =
       options.tls &&
@@ -90,8 +90,8 @@ export class NatsEntrance {
         logger: logger.child({ natsUrl: options.url }),
       });
     this.#server = createServer({ noDelay: true }, (client) => {
-      const isRefused = this.lameDuck.refuses(withoutMapping(client.remoteAddress ?? ""));
-      if (!isRefused && PROCESS_FILES.admit(client, "client", 2)) this.#accept(client);
+      const isRefused = this.lameDuck.refuses(unmapIpv4(client.remoteAddress ?? ""));
+      if (!isRefused && FILE_DESCRIPTORS.admit(client, "client", 2)) this.#accept(client);
       else client.destroy();
     });
   }
@@ -111,7 +111,7 @@ export class NatsEntrance {
   /** Returns the link provider for the gateway in this process. With it, the gateway gets the requests of applications directly from the proxy. */
   gatewayDirectLink(cluster: ClusterName): DirectLinkProvider {
     return {
-      join: (link) =>
+      wrap: (link) =>
         new GatewayLink(link, cluster, (serving) => (this.#gateway = serving), this.#shared.unread),
     };
   }
@@ -129,7 +129,7 @@ export class NatsEntrance {
   #closeOnError(client: Socket, work: Promise<void>): void {
     work.catch((error: unknown) => {
       client.destroy();
-      this.#shared.metBug(error);
+      this.#shared.onBug(error);
     });
   }
 
@@ -138,9 +138,9 @@ export class NatsEntrance {
     const sent = (): void => void (isSent = true);
     const leave = (): void => this.#logins.leave(login);
     const login: Login = {
-      begin: () => this.#closeOnError(client, this.#sendServerInfo(client, { sent, accepted: leave })),
+      begin: () => this.#closeOnError(client, this.#sendServerInfo(client, { onLoginSent: sent, onLoginAccepted: leave })),
       // Unlike a refusal, a closed connection lets a client try again. One that has sent its login may only have omitted the usual ping.
-      tooSlow: () => {
+      onTimeout: () => {
         if (!isSent) client.destroy();
       },
     };
@@ -166,17 +166,17 @@ export class NatsEntrance {
     this.#pendingLogins.set(address, { broker, ...progress });
     const clientInfoLine = this.#rewriteServerInfo(brokerInfoLine);
     this.#info = parseFields(clientInfoLine, "INFO") ?? {};
-    this.lameDuck.announced(this.#info["connect_urls"]);
+    this.lameDuck.updateBrokerUrls(this.#info["connect_urls"]);
     client.write(clientInfoLine, () => {
       if (this.#termination === undefined) this.#closeOnError(client, this.#forwardLogin(client));
-      else this.#termination.take(client);
+      else this.#termination.accept(client);
     });
   }
 
   async #forwardLogin(client: Socket): Promise<void> {
     const pendingLogin = this.#pendingLogins.get(remoteEndpoint(client));
     if (pendingLogin === undefined) return void client.destroy();
-    const { broker, sent, accepted } = pendingLogin;
+    const { broker, onLoginSent: sent, onLoginAccepted: accepted } = pendingLogin;
     this.#pendingLogins.delete(remoteEndpoint(client));
     client.on("error", () => client.destroy());
     // The broker may have told the client why it closes the connection.
@@ -196,7 +196,7 @@ export class NatsEntrance {
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
     const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
     const informed = (line: string): void =>
-      this.lameDuck.announced(parseFields(line, "INFO")?.["connect_urls"]);
+      this.lameDuck.updateBrokerUrls(parseFields(line, "INFO")?.["connect_urls"]);
     const connection = new ApplicationConnection(
       {
         ...this.options,
@@ -205,21 +205,21 @@ export class NatsEntrance {
         address: remoteEndpoint(client),
         payloadBytesMax: Number(this.#info["max_payload"] ?? 0),
       },
-      { ...this.#shared, client, broker, gateway, informed, accepted },
+      { ...this.#shared, client, broker, gateway, onInfo: informed, onLoginAccepted: accepted },
     );
     if (fields[CHOOSES_BROKER] !== true && !client.destroyed) this.#registerForLameDuck(client, connection);
   }
 
   #registerForLameDuck(client: Socket, connection: ApplicationConnection): void {
     const unregister = this.lameDuck.add({
-      host: withoutMapping(client.remoteAddress ?? ""),
+      host: unmapIpv4(client.remoteAddress ?? ""),
       get usesQuorum() {
         return connection.usesQuorum;
       },
       notify: (fields) => {
         // A client replaces all that it knows of its broker with a new INFO. These fields belong to another connection, so they are left out.
         const { nonce: _, client_id: _id, client_ip: _ip, ...info } = this.#info;
-        return connection.tell(`INFO ${JSON.stringify({ ...info, ...fields })}\r\n`);
+        return connection.sendLine(`INFO ${JSON.stringify({ ...info, ...fields })}\r\n`);
       },
       close: () => client.destroy(),
     });
@@ -267,7 +267,7 @@ function parseFields(line: string, verb: string): Fields | undefined {
 
 /** Returns the client's host and port. They are the same before and after the TLS handshake, and identify the connection. */
 function remoteEndpoint({ remoteAddress, remotePort }: Socket): string {
-  return `${withoutMapping(remoteAddress)}:${remotePort}`;
+  return `${unmapIpv4(remoteAddress)}:${remotePort}`;
 }
 
 /**

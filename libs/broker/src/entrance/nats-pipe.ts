@@ -14,9 +14,9 @@ export interface NatsPipeReader {
   /** Called with each chunk of the payload that follows a line. */
   payload(bytes: Buffer, isLast: boolean): void;
   /** Called with an exception from `line` or `payload`, which ends the connection. */
-  metBug(error: unknown): void;
+  onBug(error: unknown): void;
   /** Called after each write. If it is set, the pipe applies no backpressure: the sender never waits for the receiver. */
-  readonly wrote?: () => void;
+  readonly onWrite?: () => void;
 }
 
 /** Carries one direction of a NATS connection. Its reader sees each line and payload, and decides what is forwarded. */
@@ -38,7 +38,7 @@ export class NatsPipe {
   }
 
   /** Forwards bytes to the receiver. Only the reader may call this, from one of its callbacks. */
-  pass(part: Buffer | string): void {
+  forward(part: Buffer | string): void {
     this.#forwarded.push(typeof part === "string" ? Buffer.from(part, "latin1") : part);
   }
 
@@ -67,7 +67,7 @@ export class NatsPipe {
       process.nextTick(() => to.uncork());
     }
     to.write(Buffer.concat(parts, bytes));
-    this.reader.wrote?.();
+    this.reader.onWrite?.();
     return true;
   }
 
@@ -78,13 +78,13 @@ export class NatsPipe {
         offset = this.#payloadBytesLeft > 0 ? this.#readPayload(chunk, offset) : this.#readLine(chunk, offset);
     } catch (error) {
       this.from.destroy();
-      return this.reader.metBug(error);
+      return this.reader.onBug(error);
     }
     const forwarded = this.#forwarded;
     this.#forwarded = [];
     if (forwarded.length > 0 && this.to.writable) {
       this.to.write(forwarded.length === 1 ? forwarded[0] : Buffer.concat(forwarded));
-      this.reader.wrote?.();
+      this.reader.onWrite?.();
     }
     this.#pauseOrResume();
     if (this.#pauseCount > 0) this.from.unshift(chunk.subarray(offset));
@@ -110,7 +110,7 @@ export class NatsPipe {
   }
 
   #pauseOrResume(): void {
-    if (this.#pauseCount > 0 || (this.reader.wrote === undefined && this.to.writableNeedDrain)) this.from.pause();
+    if (this.#pauseCount > 0 || (this.reader.onWrite === undefined && this.to.writableNeedDrain)) this.from.pause();
     else this.from.resume();
   }
 }

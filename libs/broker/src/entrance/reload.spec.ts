@@ -9,12 +9,12 @@ import { findNatsServer, freePort } from "@quorate/programs";
 import { SILENT_LOGGER } from "@quorate/telemetry";
 import { brokerConfig } from "../config/broker-config";
 import { BrokerProcess } from "../process/broker-process";
-import { NatsEntrance } from "./nats-entrance";
+import { NatsProxy } from "./nats-entrance";
 
 describe("a broker behind an entrance", () => {
   const cleanUp = new AsyncDisposableStack();
   let broker: BrokerProcess;
-  let entrance: NatsEntrance;
+  let entrance: NatsProxy;
   let configure: (password: string) => Promise<void>;
   let port: number;
   let brokerPort: number;
@@ -41,7 +41,7 @@ describe("a broker behind an entrance", () => {
     broker.start();
     await broker.listening();
     const url = `nats://127.0.0.1:${port}`;
-    entrance = new NatsEntrance({ url, brokerUrl, tls: undefined, sharesInboxes: false }, { logger });
+    entrance = new NatsProxy({ url, brokerUrl, tls: undefined, sharesInboxes: false }, { logger });
     cleanUp.defer(() => entrance.close());
     await entrance.listen();
   });

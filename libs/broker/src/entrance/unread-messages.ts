@@ -46,9 +46,9 @@ export class UnreadMessages {
     if (addedBytes < 0 && this.#backlogs.has(client))
       this.#backlogs.set(client, { bytes: client.writableLength, since: this.clock.now() });
     if (addedBytes <= 0) return;
-    this.memory.took(addedBytes);
+    this.memory.recordAllocation(addedBytes);
     if (client.writableLength > this.bytesMax) this.#disconnect(client);
-    if (this.#bytes <= this.bytesMax || !this.memory.isShort) return;
+    if (this.#bytes <= this.bytesMax || !this.memory.isUnderPressure) return;
     for (const other of this.#backlogs.keys()) this.#updateBacklog(other, other.writableLength);
     while (this.#bytes > this.bytesMax) this.#disconnect(this.#mostStalled());
   }

@@ -1,4 +1,4 @@
-import { compactLast } from "@quorate/base";
+import { compactLastChunk } from "@quorate/base";
 import type { IncompleteRequest, IncompleteRequests, LargeRequest, LargeRequests } from "@quorate/memory";
 import { hostOf, flowOfSender } from "@quorate/protocol";
 import type { NatsPipe } from "./nats-pipe";
@@ -16,7 +16,7 @@ export interface UploadLimits {
 export interface UploadDependencies extends UploadLimits {
   readonly pipe: Pick<NatsPipe, "hold" | "release">;
   /** Called if a message is rejected. The rest of it is discarded. */
-  readonly refused: (why: "too-late" | "too-many") => void;
+  readonly onRefused: (why: "too-late" | "too-many") => void;
 }
 
 /** Buffers the payloads that one client uploads, one after the other. The broker gets only complete messages, because it has no memory limit for all clients together. */
@@ -49,7 +49,7 @@ export class Upload implements IncompleteRequest, LargeRequest {
     this.#isWaiting = true;
     this.#isLarge = true;
     pipe.hold();
-    largeRequests.enter(this, bytes, flowOfSender({ address: this.address }));
+    largeRequests.enqueue(this, bytes, flowOfSender({ address: this.address }));
   }
 
   /** Adds a chunk of the payload. Returns the complete payload after its last chunk, unless the message was refused. */
@@ -61,7 +61,7 @@ export class Upload implements IncompleteRequest, LargeRequest {
       return payload;
     }
     this.#chunks.push(chunk);
-    compactLast(this.#chunks);
+    compactLastChunk(this.#chunks);
     this.#bytes += chunk.length;
     this.dependencies.incomplete?.track(this, this.#bytes);
     return undefined;
@@ -76,7 +76,7 @@ export class Upload implements IncompleteRequest, LargeRequest {
   giveUp(why: "too-late" | "too-many"): void {
     this.#isRefused = true;
     this.close();
-    this.dependencies.refused(why);
+    this.dependencies.onRefused(why);
     this.admit();
   }
 
@@ -89,6 +89,6 @@ export class Upload implements IncompleteRequest, LargeRequest {
     }
     if (!this.#isLarge) return;
     this.#isLarge = false;
-    this.dependencies.largeRequests?.leave(this);
+    this.dependencies.largeRequests?.release(this);
   }
 }

@@ -1,4 +1,4 @@
-import { parseCertificates, readNow, readTlsFiles, type TlsFiles } from "@quorate/tls";
+import { parseCertificates, readBlocking, readTlsFiles, type TlsFiles } from "@quorate/tls";
 
 /** Matches PEM files that Go can't read. Go skips a block that doesn't begin a line, as after a byte order mark, and doesn't know OpenSSL's TRUSTED blocks. */
 const UNREADABLE_PEM = /[^\n]-----BEGIN |-----BEGIN TRUSTED /;
@@ -9,7 +9,7 @@ const KEY_TYPES = new Set(["rsa", "ed25519", "prime256v1", "secp384r1", "secp521
  *
  * @throws {TlsFilesError} This process can't use them either.
  */
-export function whyBrokerCannotRead(files: TlsFiles, read = readNow): string | undefined {
+export function whyBrokerCannotRead(files: TlsFiles, read = readBlocking): string | undefined {
   const { cert = "", ca = [] } = readTlsFiles(files, read);
   const unreadablePath = [files.cert, files.key, files.trustedCa].find(
     (path) => path !== undefined && UNREADABLE_PEM.test(read(path).toString("latin1")),

@@ -29,7 +29,7 @@ export interface RoutesOptions {
   /** Peer URLs of the other members. */
   readonly others: readonly string[];
   /** Further peer URLs, which may be passed to `connect` later. */
-  readonly later?: readonly string[];
+  readonly laterPeerUrls?: readonly string[];
 }
 
 export interface RoutesDependencies {

@@ -2,15 +2,15 @@ import { createServer, type Server, type Socket } from "node:net";
 import { listenOn } from "@quorate/http-server";
 import { isEncryptedUrl } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
-import { HANDSHAKE_MS, TlsTermination } from "@quorate/tls";
-import { spokenUrls, type PeerOptions } from "./peer-options";
+import { HANDSHAKE_TIMEOUT_MS, TlsTermination } from "@quorate/tls";
+import { effectiveUrlMapper, type PeerOptions } from "./peer-options";
 import { peerServerTls } from "./peer-tls";
 
 /** A broker's first line has a few hundred bytes. */
 const LINE_BYTES_MAX = 64 * 1024;
 
 /** Learns the cluster's name from the brokers that connect to this member, by listening at its peer URLs before its own broker does. The other brokers keep dialing a member that has lost its data, and their CONNECT line names their cluster. They need the same certificates as for any connection between members. */
-export class Callers implements Disposable {
+export class ClusterNameListener implements Disposable {
   /** The cluster name that the last connecting broker has sent. */
   cluster: string | undefined;
   readonly #servers: Server[] = [];
@@ -19,12 +19,12 @@ export class Callers implements Disposable {
   /** @throws {ListenError} An address is taken. @throws {TlsFilesError} */
   async listen(options: PeerOptions, logger: Logger): Promise<void> {
     const opened = (socket: Socket): void => this.#readClusterName(socket);
-    for (const url of options.listenPeerUrls.map(spokenUrls(options, []))) {
+    for (const url of options.listenPeerUrls.map(effectiveUrlMapper(options, []))) {
       const tls = isEncryptedUrl(url) ? peerServerTls(options) : undefined;
       const termination = tls && new TlsTermination(tls, { now: () => performance.now(), opened, logger });
       const server = createServer((socket) => {
         this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));
-        if (termination) termination.take(socket);
+        if (termination) termination.accept(socket);
         else opened(socket);
       });
       this.#servers.push(server);
@@ -39,7 +39,7 @@ export class Callers implements Disposable {
 
   #readClusterName(socket: Socket): void {
     let text = "";
-    socket.setTimeout(HANDSHAKE_MS, () => socket.destroy());
+    socket.setTimeout(HANDSHAKE_TIMEOUT_MS, () => socket.destroy());
     socket.on("error", () => undefined); // the broker dials again
     socket.on("data", (chunk: Buffer) => {
       text += chunk.toString("latin1");

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { backgroundClock, everyBeat, type Timer } from "@quorate/base";
+import { backgroundClock, setAlignedInterval, type Timer } from "@quorate/base";
 import { isEncryptedUrl } from "@quorate/options";
 import { TlsFilesError, TlsFileWatch } from "@quorate/tls";
 import type { BrokerTls } from "../config/broker-config";
@@ -34,7 +34,7 @@ export function directRoutes(
       const watch = new TlsFileWatch(files);
       const check = async (): Promise<void> => {
         try {
-          const read = await watch.changed();
+          const read = await watch.readIfChanged();
           if (read === undefined) return;
           const reason = whyBrokerCannotRead(files, read);
           if (reason !== undefined) throw new TlsFilesError(reason);
@@ -45,7 +45,7 @@ export function directRoutes(
         }
       };
       let checking: Promise<void> | undefined;
-      timer = everyBeat(backgroundClock, CERTIFICATE_CHECK_MS, () => {
+      timer = setAlignedInterval(backgroundClock, CERTIFICATE_CHECK_MS, () => {
         checking ??= check().finally(() => (checking = undefined));
       });
     },

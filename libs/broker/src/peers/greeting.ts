@@ -4,7 +4,7 @@ import { isEncryptedUrl } from "@quorate/options";
 import { startTimer, type Timer } from "@quorate/base";
 import type { TlsDialer } from "@quorate/tls";
 import { dialPeer } from "./dial-peer";
-import { encryptsPlainUrls, spokenUrls, type PeerOptions } from "./peer-options";
+import { encryptsPlainUrls, effectiveUrlMapper, type PeerOptions } from "./peer-options";
 import { createPeerDialer } from "./peer-tls";
 
 /** The INFO that a broker sends first to whoever connects to its peer URL. */
@@ -35,7 +35,7 @@ export class ServerInfoReader {
     urls: readonly string[],
     { isShortLived = false } = {},
   ) {
-    this.#toEffectiveUrl = spokenUrls(options, urls);
+    this.#toEffectiveUrl = effectiveUrlMapper(options, urls);
     const isEncrypted = encryptsPlainUrls(options, urls) || urls.some(isEncryptedUrl);
     this.#tls = isEncrypted ? createPeerDialer(options, {}, { isShortLived }) : undefined;
   }
@@ -71,7 +71,7 @@ export class ServerInfoReader {
   }
 
   /** Sends a CONNECT as a broker of `cluster`. The broker at `peerUrl` refuses any other cluster than its own, and records the name that it has refused. */
-  knock(peerUrl: string, cluster: string, withinMs: number): void {
+  announceCluster(peerUrl: string, cluster: string, withinMs: number): void {
     const socket = this.#dial(peerUrl, () => undefined);
     const timer = startTimer(withinMs, () => socket.destroy());
     socket.on("error", () => undefined).once("close", () => timer.cancel());

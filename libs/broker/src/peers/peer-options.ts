@@ -46,7 +46,7 @@ export function encryptsPlainUrls(options: PeerOptions, others: readonly string[
 }
 
 /** Returns a function that gives a peer URL the scheme that is really used there: see {@link encryptsPlainUrls}. */
-export function spokenUrls(options: PeerOptions, others: readonly string[]): (url: string) => string {
+export function effectiveUrlMapper(options: PeerOptions, others: readonly string[]): (url: string) => string {
   return encryptsPlainUrls(options, others) ? (url) => url.replace(/^http:/, "https:") : (url) => url;
 }
 
@@ -79,7 +79,7 @@ export function peerUrlsWithoutCertificates(
  * @param others Peer URLs of the other members.
  */
 export function reasonForRelay(options: PeerOptions, others: readonly string[]): string | undefined {
-  const all = allUrls(options, others).map(spokenUrls(options, others));
+  const all = allUrls(options, others).map(effectiveUrlMapper(options, others));
   if (options.listenPeerUrls.length > 1) return "--listen-peer-urls has several addresses";
   if (all.some((url) => socketPathOf(url) !== undefined)) return "a peer URL is a unix socket";
   if (!all.some(isEncryptedUrl)) return undefined;

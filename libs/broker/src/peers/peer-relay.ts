@@ -2,7 +2,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { messageOf } from "@quorate/base";
 import { listenOn } from "@quorate/http-server";
 import { isEncryptedUrl } from "@quorate/options";
-import { PROCESS_FILES } from "@quorate/telemetry";
+import { FILE_DESCRIPTORS } from "@quorate/telemetry";
 import { TlsTermination, type TlsOptions } from "@quorate/tls";
 import type { RoutesDependencies } from "./broker-routes";
 import { dialPeer, type PeerCaller } from "./dial-peer";
@@ -49,8 +49,8 @@ export class PeerRelay {
           })
         : undefined;
     const server = createServer((socket) => {
-      if (!PROCESS_FILES.admit(socket, "member", 2)) socket.destroy();
-      else if (termination) termination.take(socket);
+      if (!FILE_DESCRIPTORS.admit(socket, "member", 2)) socket.destroy();
+      else if (termination) termination.accept(socket);
       else opened(socket);
     });
     this.#servers.push(server);

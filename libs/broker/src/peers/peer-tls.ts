@@ -6,7 +6,7 @@ import {
   TlsDialer,
   TlsFilesError,
   type TlsFlags,
-  type TlsGuardDependencies,
+  type TlsVerifierDependencies,
   type TlsOptions,
 } from "@quorate/tls";
 import { peerUrlsWithoutCertificates, usesGeneratedCertificates, type PeerOptions } from "./peer-options";
@@ -98,7 +98,7 @@ function readCaCertificates(trustedCa: string | undefined): readonly X509Certifi
  */
 export function createPeerDialer(
   options: PeerOptions,
-  dependencies: TlsGuardDependencies = {},
+  dependencies: TlsVerifierDependencies = {},
   { isShortLived = false } = {},
 ): TlsDialer {
   const {

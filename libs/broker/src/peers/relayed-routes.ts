@@ -4,7 +4,7 @@ import { isEncryptedUrl, socketPathOf } from "@quorate/options";
 import { PortReservations } from "@quorate/programs";
 import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } from "./broker-routes";
 import { LoopbackTls } from "./loopback-tls";
-import { spokenUrls, type PeerOptions } from "./peer-options";
+import { effectiveUrlMapper, type PeerOptions } from "./peer-options";
 import { PeerRelay } from "./peer-relay";
 import { createPeerDialer, peerServerTls } from "./peer-tls";
 import { RouteList } from "./route-list";
@@ -22,7 +22,7 @@ const PEERS_MAX = 100;
  */
 export async function relayedRoutes(
   options: PeerOptions,
-  { advertised, others, later: laterPeerUrls = [], directory }: RoutesOptions & { readonly directory: string },
+  { advertised, others, laterPeerUrls = [], directory }: RoutesOptions & { readonly directory: string },
   { logger, revoked }: RoutesDependencies,
 ): Promise<BrokerRoutes> {
   const loopback = new LoopbackTls();
@@ -30,7 +30,7 @@ export async function relayedRoutes(
   const brokerPort = await ports.choose("127.0.0.1", []);
   const knownAddresses = new Set([...advertised, ...others, UNREACHABLE_URL].map(withoutScheme));
   const routes = new RouteList();
-  const toEffectiveUrl = spokenUrls(options, [...others, ...laterPeerUrls]);
+  const toEffectiveUrl = effectiveUrlMapper(options, [...others, ...laterPeerUrls]);
   const openTunnel = (url: string): Promise<string> =>
     relay.openTunnel(toEffectiveUrl(url), { tls: dialer, own: options });
   let broker: RunningBroker | undefined;

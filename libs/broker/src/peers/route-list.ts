@@ -8,10 +8,10 @@ import type { RunningBroker } from "./broker-routes";
  * be dialled again gets a path, which makes it new and means nothing else.
  */
 export class RouteList {
-  readonly #routes = new Map<string, { readonly url: string; renewals: number }>();
+  readonly #routes = new Map<string, { readonly url: string; redials: number }>();
 
   get urls(): string[] {
-    return [...this.#routes.values()].map(({ url, renewals }) =>
+    return [...this.#routes.values()].map(({ url, redials: renewals }) =>
       renewals === 0 ? url : `${url.replace(/\/$/, "")}/${renewals}`,
     );
   }
@@ -22,13 +22,13 @@ export class RouteList {
 
   /** @param url What the broker dials for this peer. */
   add(peerUrl: string, url = peerUrl): void {
-    this.#routes.set(peerUrl, { url, renewals: 0 });
+    this.#routes.set(peerUrl, { url, redials: 0 });
   }
 
   /** Makes the broker close the routes that it has dialled for these peers, and dial them again. */
   redial(peerUrls: readonly string[], broker: RunningBroker | undefined): void {
     const routes = peerUrls.flatMap((peerUrl) => this.#routes.get(peerUrl) ?? []);
-    for (const route of routes) route.renewals += 1;
+    for (const route of routes) route.redials += 1;
     if (routes.length > 0) broker?.connectTo(this.urls);
   }
 }

@@ -58,7 +58,7 @@ export function brokerEnvironment(budget?: BrokerBudget): NodeJS.ProcessEnv {
 }
 
 /** Reads a line that nats-server writes: `[pid] 2024/01/31 10:20:30.000001 [INF] text`. */
-export function brokerLogLine(
+export function parseBrokerLogLine(
   line: string,
 ): { readonly time: number; readonly level: string; readonly message: string } | undefined {
   const [, time, level = "", message = ""] = LOG_LINE.exec(line) ?? [];
@@ -97,7 +97,7 @@ export class BrokerProcess {
         output,
         guard: { signal: "INT" },
       }),
-      exited: ({ how }) => this.#handleExit(how),
+      exited: ({ reason: how }) => this.#handleExit(how),
       changed: () => this.#reloadEnded?.(),
     });
   }
@@ -108,8 +108,8 @@ export class BrokerProcess {
   }
 
   /** See {@link RouteProblems.refusedClusters}. */
-  keptOut(): string[] {
-    return this.#routeProblems.keptOut(performance.now());
+  refusedClusters(): string[] {
+    return this.#routeProblems.refusedClusters(performance.now());
   }
 
   /** Records whether the configuration locks the routes, so that the log can say why a peer is refused. */
@@ -181,7 +181,7 @@ export class BrokerProcess {
   }
 
   #log(line: string): void {
-    const { level, message } = brokerLogLine(line) ?? { level: "", message: line };
+    const { level, message } = parseBrokerLogLine(line) ?? { level: "", message: line };
     const { logger, memory } = this.dependencies;
     const [, listener] = LISTENING.exec(message) ?? [];
     if (level !== "") this.#pid = Number.parseInt(line.slice(1), 10);
@@ -189,7 +189,7 @@ export class BrokerProcess {
     if (listener !== undefined && memory !== undefined) memory.brokerPid = this.#pid;
     if (listener !== undefined && this.#listeners.add(listener).size === 2) this.#listening.resolve();
     if (RELOAD_ENDED.test(message)) this.#reloadEnded?.();
-    const problem = this.#routeProblems.judge(message, performance.now());
+    const problem = this.#routeProblems.classify(message, performance.now());
     if (problem !== undefined) return logger[problem.level](problem.text);
     const isInformational = level === "INF" || level === "DBG" || NEEDLESS_WARNING.test(message);
     // Any client can cause these lines. With one message for all of them, the log counts them as repeats.

@@ -8,7 +8,7 @@ function watched() {
   const broker = {
     respond: "greeted" as BrokerProbeResult | undefined,
     isExpected: true,
-    activity: (): ProcessActivity => ({ wantsToRun: false, usedMs: 0 }),
+    activity: (): ProcessActivity => ({ isRunnable: false, cpuTimeMs: 0 }),
     kills: 0,
     isResponding: false,
     questions: 0,
@@ -70,7 +70,7 @@ describe("the watchdog of a broker", () => {
 
   it("gives a minute to one that waits for a processor", async () => {
     const { broker, rounds } = watched();
-    Object.assign(broker, { respond: undefined, activity: () => ({ wantsToRun: true, usedMs: 9000 }) });
+    Object.assign(broker, { respond: undefined, activity: () => ({ isRunnable: true, cpuTimeMs: 9000 }) });
     await rounds(60);
     expect(broker.kills).toBe(0);
     await rounds(1);
@@ -81,7 +81,7 @@ describe("the watchdog of a broker", () => {
     const { broker, rounds } = watched();
     let usedMs = 0;
     broker.respond = undefined;
-    broker.activity = () => ({ wantsToRun: true, usedMs: (usedMs += 1000) });
+    broker.activity = () => ({ isRunnable: true, cpuTimeMs: (usedMs += 1000) });
     await rounds(6);
     expect(broker.kills).toBe(1);
   });

@@ -1,5 +1,5 @@
 import { connect } from "node:net";
-import { systemClock, type Clock, type Timer, everyBeat } from "@quorate/base";
+import { systemClock, type Clock, type Timer, setAlignedInterval } from "@quorate/base";
 import { parseHostAndPort, processActivity, type ProcessActivity } from "@quorate/programs";
 
 /** The result of a probe that connects to the broker and waits for its INFO. "unknown" means that this process could not connect, for example for lack of file descriptors. */
@@ -51,7 +51,7 @@ export class BrokerWatchdog implements Disposable {
     private readonly url: string,
     private readonly dependencies: BrokerWatchdogDependencies,
   ) {
-    this.#timer = everyBeat(dependencies.clock ?? systemClock, ROUND_MS, () => this.#runRound());
+    this.#timer = setAlignedInterval(dependencies.clock ?? systemClock, ROUND_MS, () => this.#runRound());
   }
 
   /** Why the broker's owner should be restarted, if it should. */
@@ -91,7 +91,7 @@ export class BrokerWatchdog implements Disposable {
     const { pid, replace, activity = processActivity } = this.dependencies;
     const outage = (this.#outage ??= { rounds: 0, idleRounds: 0 });
     const id = pid();
-    const { wantsToRun = false, usedMs = 0 } = (id === undefined ? undefined : await activity(id)) ?? {};
+    const { isRunnable: wantsToRun = false, cpuTimeMs: usedMs = 0 } = (id === undefined ? undefined : await activity(id)) ?? {};
     if (outage !== this.#outage) return;
     outage.usedMs ??= usedMs;
     outage.rounds += 1;

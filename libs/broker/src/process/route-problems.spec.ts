@@ -14,11 +14,11 @@ describe("the complaints of a broker about other brokers", () => {
       ["127.0.0.1:40002 - rid:8 - TLS route handshake error: EOF", 2000],
       [refused(1, 300), 300_000],
     ];
-    const levels = lines.map(([line, now]) => problems.judge(line, now)?.level);
+    const levels = lines.map(([line, now]) => problems.classify(line, now)?.level);
     expect(levels).toEqual(["warn", "debug", "warn", "warn", "debug", "warn"]);
   });
 
   it("don't include a client that is refused", () => {
-    expect(new RouteProblems().judge("127.0.0.1:40001 - cid:7 - authentication error", 0)).toBeUndefined();
+    expect(new RouteProblems().classify("127.0.0.1:40001 - cid:7 - authentication error", 0)).toBeUndefined();
   });
 });

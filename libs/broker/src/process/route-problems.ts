@@ -29,12 +29,12 @@ export class RouteProblems {
   readonly #refusedAt = new Map<string, number>();
 
   /** Returns the names of the clusters whose brokers were refused recently, and the cluster name of the broker that refused them. */
-  keptOut(now: number): string[] {
+  refusedClusters(now: number): string[] {
     return [...this.#refusedAt].filter(([, at]) => now - at < RECENT_REFUSAL_MS).map(([name]) => name);
   }
 
   /** @returns What to log for a line of the broker, or `undefined` if the line is about something else. */
-  judge(line: string, now: number): RouteProblem | undefined {
+  classify(line: string, now: number): RouteProblem | undefined {
     if (this.#refusedAt.size >= PROBLEMS_MAX) this.#refusedAt.clear();
     // A client controls parts of the lines about it, and must not be able to fake a line about a peer.
     if (ABOUT_CLIENT.test(line)) return undefined;

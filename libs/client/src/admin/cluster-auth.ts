@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import { authpb, decodeMessage, etcdserverpb, quorate, saturatingNumber } from "@quorate/protocol";
-import { described, type Bytes } from "../values/bytes";
+import { describeValue, type Bytes } from "../values/bytes";
 import type { PrivacyCheck } from "../connection/broker-privacy";
 import { invalidArgument } from "../errors";
 import { KeySpace } from "../kv/key-space";
@@ -183,7 +183,7 @@ export class ClusterAuth {
     options: CallOptions = {},
   ): Promise<void> {
     if (!ACCESS_KINDS.includes(access))
-      throw invalidArgument(`The access must be one of ${ACCESS_KINDS.join(", ")}, not ${described(access)}`);
+      throw invalidArgument(`The access must be one of ${ACCESS_KINDS.join(", ")}, not ${describeValue(access)}`);
     const perm = { permType: PERMISSION_TYPES[access], ...wireRange(this.#keys.range(toExplicitRange(range, "grant"))) };
     const request = { name: checkName("role", role), perm };
     return this.#change("rolegrantpermission", etcdserverpb.AuthRoleGrantPermissionRequest, request, options);
@@ -233,7 +233,7 @@ function toPasswordFields(
 
 function checkPassword(password: string): string {
   if (typeof password === "string") return password;
-  throw invalidArgument(`The password must be a string, not ${described(password)}`);
+  throw invalidArgument(`The password must be a string, not ${describeValue(password)}`);
 }
 
 /** Converts a range to etcd's wire format. There, "no upper bound" is a zero byte, and an empty end means a single key. */

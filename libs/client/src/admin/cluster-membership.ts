@@ -1,6 +1,6 @@
 import { decodeMessage, etcdserverpb, wireId, quorate, unsignedId, type ApiService } from "@quorate/protocol";
 import type { CallOptions } from "../calls/pending-call";
-import { givenId } from "../values/whole-number";
+import { requireId } from "../values/whole-number";
 import { responseHeader, memberList, type Member, type ResponseHeader } from "../values/results";
 import { BOOLEAN, CallDeclaration, ID, option, required, STRING, type OptionsOf } from "../calls/options";
 
@@ -95,7 +95,7 @@ export class ClusterMembership {
 
   /** Removes a member for ever: its id can't be used again. If it runs, it stops. */
   async remove(id: bigint, options: CallOptions = {}): Promise<MembershipChange> {
-    const request = etcdserverpb.MemberRemoveRequest.encode({ ID: wireId(givenId(id)) }).finish();
+    const request = etcdserverpb.MemberRemoveRequest.encode({ ID: wireId(requireId(id)) }).finish();
     return this.#send({ service: "cluster", method: "memberremove" }, request, options, (payload) =>
       toMembershipChange(decodeMessage("MemberRemoveResponse", etcdserverpb.MemberRemoveResponse, payload)),
     );
@@ -103,7 +103,7 @@ export class ClusterMembership {
 
   /** Makes a learner a voter. Refused until the learner has caught up. */
   async promote(id: bigint, options: CallOptions = {}): Promise<MembershipChange> {
-    const request = etcdserverpb.MemberPromoteRequest.encode({ ID: wireId(givenId(id)) }).finish();
+    const request = etcdserverpb.MemberPromoteRequest.encode({ ID: wireId(requireId(id)) }).finish();
     return this.#send({ service: "cluster", method: "memberpromote" }, request, options, (payload) =>
       toMembershipChange(decodeMessage("MemberPromoteResponse", etcdserverpb.MemberPromoteResponse, payload)),
     );
@@ -116,7 +116,7 @@ export class ClusterMembership {
     options: CallOptions = {},
   ): Promise<MembershipChange> {
     const { MemberUpdateRequest, MemberUpdateResponse } = etcdserverpb;
-    const request = MemberUpdateRequest.encode({ ID: wireId(givenId(id)), peerURLs: [...peerUrls] }).finish();
+    const request = MemberUpdateRequest.encode({ ID: wireId(requireId(id)), peerURLs: [...peerUrls] }).finish();
     return this.#send({ service: "cluster", method: "memberupdate" }, request, options, (payload) =>
       toMembershipChange(decodeMessage("MemberUpdateResponse", MemberUpdateResponse, payload)),
     );
@@ -124,7 +124,7 @@ export class ClusterMembership {
 
   /** Transfers the leadership to a voter. Resolves when it leads. */
   async moveLeader(id: bigint, options: CallOptions = {}): Promise<void> {
-    const request = etcdserverpb.MoveLeaderRequest.encode({ targetID: wireId(givenId(id)) }).finish();
+    const request = etcdserverpb.MoveLeaderRequest.encode({ targetID: wireId(requireId(id)) }).finish();
     return this.#send({ service: "maintenance", method: "moveleader" }, request, options, () => undefined);
   }
 

@@ -2,7 +2,7 @@ import { concatBytes, copyBytes, EMPTY_BYTES, pushAll } from "@quorate/base";
 import { decodeMessage, quorate, saturatingNumber } from "@quorate/protocol";
 import type { CallOptions } from "../calls/pending-call";
 import { invalidArgument } from "../errors";
-import { toBytes, described, type Bytes } from "../values/bytes";
+import { toBytes, describeValue, type Bytes } from "../values/bytes";
 import type { SendAuth } from "./cluster-auth";
 import { withJson } from "../json";
 import { KeySpace } from "../kv/key-space";
@@ -133,7 +133,7 @@ function checkLimits(kind: keyof typeof LIMIT_NAMES, limits: QuotaLimits): void 
       throw invalidArgument(`A ${kind} has no limit "${name}". It has: ${names.join(", ")}`);
     if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > LIMIT_MAX)
       throw invalidArgument(
-        `The limit ${name} must be a whole number from 1 to 2^50, not ${described(limit)}`,
+        `The limit ${name} must be a whole number from 1 to 2^50, not ${describeValue(limit)}`,
       );
   }
 }

@@ -2,7 +2,7 @@ import type { KeyValue } from "../values/key-value";
 import { QuorateError } from "../errors";
 import { exactJson } from "./exact-json";
 import type { OutputOf, Schema } from "./schema";
-import { readJson, storedJson } from "./schema-json";
+import { readJson, toStoredJson } from "./schema-json";
 import { withJson } from "../json";
 
 /** A key of a bucket with its value. */
@@ -66,7 +66,7 @@ export function createEncoder(schema: Schema, value: unknown, toError: (cause: u
   };
   const json = wrapErrors(() => exactJson(value));
   return (replaced) => {
-    const stored = wrapErrors(() => storedJson(schema, json, replaced));
+    const stored = wrapErrors(() => toStoredJson(schema, json, replaced));
     return typeof stored === "string" ? stored : stored.catch(throwInvalid);
   };
 }

@@ -1,4 +1,4 @@
-import { handleEach, type Traced } from "../calls/traces";
+import { forEachInTrace, type Traced } from "../calls/traces";
 import type { Watch, WatchEvent } from "../watch/watch";
 import { toBucketEntry, type BucketEntry, InvalidValueError, type ValueCodec } from "./bucket-entry";
 import type { OutputOf, Schema } from "./schema";
@@ -69,7 +69,7 @@ export class BucketWatch<S extends Schema>
   /** Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the watch ends. If the handler throws, the watch ends. */
   forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown): Promise<void>;
   forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown, extra?: unknown): Promise<void> {
-    return handleEach(this, handler, extra);
+    return forEachInTrace(this, handler, extra);
   }
 
   /** Ends the watch. `for await` calls it when the loop exits. */

@@ -19,8 +19,8 @@ import type { DeleteResult, PutResult } from "../values/results";
 import {
   checkTxDeleteOptions,
   checkTxGetOptions,
-  during,
-  knownText,
+  trackStep,
+  peekText,
   transactionInNamespace,
   type KeyHome,
   type Transaction,
@@ -213,8 +213,8 @@ export class Bucket<S extends Schema> {
         return keyValue === undefined ? undefined : this.#codec.decode(keyValue);
       },
       put: (key, value, options) =>
-        during(tx, async () => {
-          const json = this.#codec.encoder(key, value)(knownText(tx, key));
+        trackStep(tx, async () => {
+          const json = this.#codec.encoder(key, value)(peekText(tx, key));
           if (typeof json !== "string") return tx.put(key, await json, options);
           tx.put(key, json, options);
           // Stay pending for one microtask, so that a transaction that forgets to await this call fails with every schema, not only with an asynchronous one.

@@ -1,6 +1,6 @@
 /** JSON conversion that never loses data silently. `JSON.stringify` turns a `Set` into `{}` and `NaN` into `null`, and `JSON.parse` rounds long integers. */
 import { types } from "node:util";
-import { described } from "../values/bytes";
+import { describeValue } from "../values/bytes";
 import { isRecord } from "../values/record";
 
 /** The fields of an object, or the elements of an array. */
@@ -46,13 +46,13 @@ function describeLoss(original: unknown, converted: unknown): string | undefined
   if (Number.isFinite(converted) || Array.isArray(converted) || isRecord(converted)) return undefined;
   if (typeof converted === "bigint") return describe("a bigint", "give it as text");
   return describe(
-    described(converted),
+    describeValue(converted),
     typeof converted === "object" ? "give an array or a plain object" : "give null, or leave it out",
   );
 }
 
 /** True for an object literal, also of another realm. */
-export function isPlain(value: unknown): value is Fields {
+export function isPlainObject(value: unknown): value is Fields {
   if (!isRecord(value) || isRawJSON(value)) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

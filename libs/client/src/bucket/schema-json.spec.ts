@@ -1,10 +1,10 @@
 import { z } from "zod";
 import { exactJson } from "./exact-json";
 import type { Schema } from "./schema";
-import { readJson, storedJson } from "./schema-json";
+import { readJson, toStoredJson } from "./schema-json";
 
 const stored = async (schema: Schema, value: unknown, replaced?: unknown): Promise<unknown> =>
-  JSON.parse(await storedJson(schema, exactJson(value), JSON.stringify(replaced)));
+  JSON.parse(await toStoredJson(schema, exactJson(value), JSON.stringify(replaced)));
 
 const NAME = z.object({ name: z.string() });
 const TAGS = z.string().transform((text) => text.split(","));
@@ -82,7 +82,7 @@ describe("the JSON that is stored for a value", () => {
 
   it.each([{}, { tags: TAGS }])("fixes a random default once", async (more) => {
     const schema = z.object({ token: z.string().default(() => crypto.randomUUID()), ...more });
-    const json = await storedJson(schema, '{"tags":"a"}');
+    const json = await toStoredJson(schema, '{"tags":"a"}');
     expect(await readJson(schema, json)).toEqual(await readJson(schema, json));
   });
 
@@ -114,7 +114,7 @@ describe("the JSON that is stored for a value", () => {
       "id is an integer above 2^53",
     );
     expect(await readJson(NAME, json)).toEqual({ name: "a" });
-    expect(storedJson(NAME, '{"name":"b"}', json)).toBe('{"name":"b","id":9007199254740993}');
+    expect(toStoredJson(NAME, '{"name":"b"}', json)).toBe('{"name":"b","id":9007199254740993}');
     expect(await readJson(z.number(), exactJson(2 ** 60))).toBe(2 ** 60);
   });
 });

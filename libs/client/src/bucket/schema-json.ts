@@ -10,7 +10,7 @@
  * lets them run without an `await` if the schema is synchronous, so a write keeps its order relative to other calls.
  */
 import { isDeepStrictEqual, types } from "node:util";
-import { exactJson, isPlain, mayHaveLongIntegers, parseExactly, rawJSON, type Fields } from "./exact-json";
+import { exactJson, isPlainObject, mayHaveLongIntegers, parseExactly, rawJSON, type Fields } from "./exact-json";
 import { parseWith, type OutputOf, type Schema } from "./schema";
 import { isRecord } from "../values/record";
 
@@ -32,7 +32,7 @@ const PROBE = "\0probe";
  * @param replaced The stored JSON that the value is a changed copy of. Its fields that the schema ignores are kept, because a newer schema may know them.
  * @throws An error that says what is wrong.
  */
-export function storedJson(schema: Schema, json: string, replaced?: string): string | Promise<string> {
+export function toStoredJson(schema: Schema, json: string, replaced?: string): string | Promise<string> {
   return runSteps(schema, encode(json, replaced));
 }
 
@@ -184,13 +184,13 @@ function* keepIgnoredFields(replaced: string, stored: unknown, result: unknown):
     ignoredNames(part)[0] ??
     (isContainer(part) ? Object.values(part).map(findIgnoredField).find(Boolean) : undefined);
   const knownFieldsJson = (part: unknown): string =>
-    JSON.stringify(part, (_name, value: unknown) => (isPlain(value) ? withSortedFields(value, ignoredNames(value)) : value));
+    JSON.stringify(part, (_name, value: unknown) => (isPlainObject(value) ? withSortedFields(value, ignoredNames(value)) : value));
   const dataLossError = (part: unknown): Error =>
     new TypeError(
       `the stored value has the field "${findIgnoredField(part)}", which the schema doesn't know and this change would erase. Add it to the schema, or replace the value with put`,
     );
   const copyIgnored = (from: unknown, to: unknown): void => {
-    if (isPlain(from) && isPlain(to)) {
+    if (isPlainObject(from) && isPlainObject(to)) {
       for (const name of Object.keys(from))
         if (hasField(to, name)) copyIgnored(from[name], to[name]);
         else if (ignoredNames(from).includes(name)) setField(to, name, from[name]);
@@ -219,8 +219,8 @@ function withSortedFields(fields: Fields, without: readonly string[]): Fields {
 /** Returns a copy of the input, with the fields that only the result has. */
 function withDefaults(input: unknown, result: unknown): unknown {
   if (Array.isArray(input)) return input.map((each, index) => withDefaults(each, fieldOf(result, `${index}`)));
-  if (!isPlain(input)) return input;
-  const added = Object.entries(isPlain(result) ? result : {}).filter(([name]) => !hasField(input, name));
+  if (!isPlainObject(input)) return input;
+  const added = Object.entries(isPlainObject(result) ? result : {}).filter(([name]) => !hasField(input, name));
   return Object.fromEntries([
     ...Object.entries(input).map(([name, each]) => [name, withDefaults(each, fieldOf(result, name))]),
     ...added.map(([name, each]) => [name, jsonCopy(each)]).filter(([, each]) => each !== undefined),
@@ -255,7 +255,7 @@ function isSameResult(a: unknown, b: unknown, seen = new Map<unknown, unknown>()
   if (a === b || (typeof a === "function" && typeof b === "function")) return true;
   const haveSameShape = Array.isArray(a)
     ? Array.isArray(b) && a.length === b.length
-    : isRecord(a) && isRecord(b) && isPlain(a) === isPlain(b);
+    : isRecord(a) && isRecord(b) && isPlainObject(a) === isPlainObject(b);
   if (!haveSameShape) return isDeepStrictEqual(a, b);
   if (seen.get(a) === b) return true;
   seen.set(a, b);
@@ -265,7 +265,7 @@ function isSameResult(a: unknown, b: unknown, seen = new Map<unknown, unknown>()
 }
 
 function isContainer(value: unknown): value is Fields {
-  return Array.isArray(value) || isPlain(value);
+  return Array.isArray(value) || isPlainObject(value);
 }
 
 function hasField(value: unknown, name: string): boolean {

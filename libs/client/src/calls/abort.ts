@@ -1,8 +1,8 @@
 import type { Clock } from "@quorate/base";
-import { cancelled, QuorateError } from "../errors";
+import { cancelledError, QuorateError } from "../errors";
 
 /** A signal that aborts when the first of several signals does, with the same reason. Unlike with `AbortSignal.any`, garbage collection can't disconnect it early. Disposing of it removes its listeners. */
-export class FirstAbort implements Disposable {
+export class CombinedSignal implements Disposable {
   readonly #controller = new AbortController();
   readonly #abort = ({ target }: Event): void => this.#controller.abort((target as AbortSignal).reason);
 
@@ -25,7 +25,7 @@ export class FirstAbort implements Disposable {
 export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise;
   return new Promise((resolve, reject) => {
-    const abort = (): void => reject(cancelled(signal));
+    const abort = (): void => reject(cancelledError(signal));
     signal.addEventListener("abort", abort, { once: true });
     if (signal.aborted) abort();
     promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
@@ -50,7 +50,7 @@ export async function withDeadline<T>(
 ): Promise<T> {
   if (timeoutMs === undefined) return work(signal);
   const deadline = new AbortController();
-  using combined = new FirstAbort(signal === undefined ? [deadline.signal] : [signal, deadline.signal]);
+  using combined = new CombinedSignal(signal === undefined ? [deadline.signal] : [signal, deadline.signal]);
   const message = "context deadline exceeded";
   const timer = clock.setTimer(timeoutMs, () => {
     deadline.abort(new QuorateError("DEADLINE_EXCEEDED", message, "definite"));

@@ -1,5 +1,5 @@
 import { QuorateError, type Outcome, type QuorateErrorCode } from "../errors";
-import { failureNamed, type Failure } from "../failure";
+import { identifyFailure, type Failure } from "../failure";
 import { toQuotaError } from "./quota-error";
 
 /**
@@ -57,7 +57,7 @@ export function callError(
   cause?: unknown,
 ): QuorateError {
   const { message, name } = report;
-  const failure = failureNamed(name, message);
+  const failure = identifyFailure(name, message);
   const options = { failure, ...(cause !== undefined && { cause }) };
   if (outcome === "definite") {
     const overQuota = code === "RESOURCE_EXHAUSTED" ? toQuotaError(report) : undefined;

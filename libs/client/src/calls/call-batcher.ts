@@ -8,13 +8,13 @@ import {
 } from "@quorate/protocol";
 import type { Headers, Transport } from "@quorate/transport";
 import { errorCodeOf } from "../errors";
-import { ANONYMOUS, requestHeaders, type RequestLogin } from "./login-session";
+import { ANONYMOUS_SESSION, requestHeaders, type RequestLogin } from "./login-session";
 import type { AttemptResult, PendingCall } from "./pending-call";
 import type { WaitsFor } from "../policy/call-policy";
 import type { ClientSpan } from "./client-spans";
 import { traceIdOf } from "./traces";
-import { attempt, failed, type AttemptRequest } from "./transport-failure";
-import type { WriteStamper } from "./write-stamper";
+import { sendAttempt, failedAttempt, type AttemptRequest } from "./transport-failure";
+import type { WriteSequencer } from "./write-stamper";
 import type { OrderedWrite } from "./write-order";
 
 /** The most encoded bytes in one batch. A larger call is sent alone, and the transport splits it. */
@@ -51,7 +51,7 @@ export class CallBatcher {
     private readonly scheduler: Scheduler,
     /** Called with one response of each batch. Its header has the cluster id and the store's revision. */
     private readonly onResponse: (response: Uint8Array) => void,
-    private readonly stamper: WriteStamper,
+    private readonly sequencer: WriteSequencer,
     /** The login state. `undefined` if the client has no credentials. */
     private readonly login?: RequestLogin,
   ) {}
@@ -59,13 +59,13 @@ export class CallBatcher {
   add(queued: QueuedCall): void {
     this.#queue.push(queued);
     if (this.#queue.length === 1) this.scheduler.post(this.#flush);
-    queued.orderedWrite?.queued();
+    queued.orderedWrite?.markQueued();
   }
 
   readonly #flush = (): void => {
     const queue = this.#queue;
     this.#queue = [];
-    for (const { orderedWrite: place } of queue) place?.dequeued();
+    for (const { orderedWrite: place } of queue) place?.markDequeued();
     for (const group of Map.groupBy(queue, ({ waitsFor }) => waitsFor).values()) this.#sendAll(group);
   };
 
@@ -107,13 +107,13 @@ export class CallBatcher {
     );
     // Each call has a deadline of its own, so the message needs the latest of them.
     const timeoutMs = batch.reduce((longest, { call }) => Math.max(longest, call.remainingMs), 0);
-    const session = this.login?.session ?? ANONYMOUS;
+    const session = this.login?.session ?? ANONYMOUS_SESSION;
     const isWrite = batch.some(({ call }) => call.writes);
-    const sequenceHeader = isWrite ? this.stamper.stamp(batch.some(({ orderedWrite: place }) => place?.hasEarlier)) : undefined;
+    const sequenceHeader = isWrite ? this.sequencer.nextHeader(batch.some(({ orderedWrite: place }) => place?.hasEarlier)) : undefined;
     for (const { call } of batch) call.markSent(session, sequenceHeader);
     const headers = requestHeaders(session, batch[0]!.headers, sharedTraceparent);
-    const message: AttemptRequest = { subject: this.subject, payload, timeoutMs, headers, isWrite, stamp: sequenceHeader };
-    attempt(this.transport, message, (result) => this.#settleAll(batch, result));
+    const message: AttemptRequest = { subject: this.subject, payload, timeoutMs, headers, isWrite, sequenceHeader };
+    sendAttempt(this.transport, message, (result) => this.#settleAll(batch, result));
   }
 
   #settleAll(batch: readonly QueuedCall[], result: AttemptResult): void {
@@ -126,8 +126,8 @@ export class CallBatcher {
     if (last !== undefined) this.onResponse(last.bytes);
     for (let index = batch.length - 1; index > 0; index -= 1) {
       const { orderedWrite: place } = batch[index]!;
-      if (place?.hasEarlier === true && (place.isOvertaken || mayHaveHadEffect(responses[index])))
-        place.overtakeEarlier();
+      if (place?.hasEarlier === true && (place.isSuperseded || mayHaveHadEffect(responses[index])))
+        place.supersedePredecessors();
     }
     batch.forEach(({ call }, index) => call.settle(batchItemResult(responses[index])));
   }
@@ -146,7 +146,7 @@ function mayHaveHadEffect(response: BatchCallResult | undefined): boolean {
 }
 
 function batchItemResult(response: BatchCallResult | undefined): AttemptResult {
-  if (response === undefined) return failed("INTERNAL", "Cannot read the gateway's answer", true);
+  if (response === undefined) return failedAttempt("INTERNAL", "Cannot read the gateway's answer", true);
   if (response.ok) return { kind: "ok", payload: response.bytes };
-  return failed(errorCodeOf(response.code), response.message, response.unknownOutcome, response);
+  return failedAttempt(errorCodeOf(response.code), response.message, response.unknownOutcome, response);
 }

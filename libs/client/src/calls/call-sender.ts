@@ -7,20 +7,20 @@ import {
   type PublicSubjects,
 } from "@quorate/protocol";
 import type { Headers } from "@quorate/transport";
-import { BEHIND_OTHERS } from "../policy/admission";
+import { QUEUED_BEHIND_OTHER_CALLS } from "../policy/admission";
 import type { CallKind, CallPolicy, WaitsFor } from "../policy/call-policy";
 import { LOST_AFTER_MS, type StepOptions } from "../policy/retries";
 import { CallBatcher } from "./call-batcher";
 import type { ClientTransport } from "./client-transport";
 import { QuorateError } from "../errors";
-import { ANONYMOUS, requestHeaders, NEEDS_LEADER, type RequestLogin } from "./login-session";
+import { ANONYMOUS_SESSION, requestHeaders, REQUIRE_LEADER_HEADER, type RequestLogin } from "./login-session";
 import { PendingCall, type CallOptions, type PendingCallOptions } from "./pending-call";
 import { decodeHeader } from "../values/results";
 import { isTemporary } from "./repeat";
 import type { ClientSpan, ClientSpans } from "./client-spans";
-import { quietly } from "./traces";
-import { attempt, failed, type AttemptRequest } from "./transport-failure";
-import { WriteStamper } from "./write-stamper";
+import { ignoreErrors } from "./traces";
+import { sendAttempt, failedAttempt, type AttemptRequest } from "./transport-failure";
+import { WriteSequencer } from "./write-stamper";
 import { ORDERED_WRITE, WriteOrder, type OrderOptions, type OrderedWrite, type WrittenKeys } from "./write-order";
 
 export interface CallSenderOptions {
@@ -51,11 +51,11 @@ export interface CallSenderDependencies {
 /** Describes one call: how it is scheduled, what it writes, and how its response is decoded. */
 export interface Call<T> extends Pick<PendingCallOptions<T>, "writes" | "decode">, CallKind {
   /** True if the response doesn't start with a `ResponseHeader`. */
-  readonly isHeaderless?: boolean;
+  readonly hasNoResponseHeader?: boolean;
   /** An urgent call doesn't queue behind the application's calls, because locks depend on it. If no concurrency limiter (`Lane`) applies to it, `pendingCallsMax` doesn't either. */
   readonly isUrgent?: boolean;
   /** Returns the keys that the call may write. It is sent after the earlier writes of these keys. */
-  readonly written?: () => readonly WrittenKeys[];
+  readonly writtenKeys?: () => readonly WrittenKeys[];
 }
 
 /** The size of a request, and the function that sends it once the call may proceed. */
@@ -73,7 +73,7 @@ export class CallSender {
   readonly #options: CallSenderOptions;
   readonly #dependencies: CallSenderDependencies;
   readonly #batcher: CallBatcher;
-  readonly #sequencer = new WriteStamper();
+  readonly #sequencer = new WriteSequencer();
   readonly #writeOrder = new WriteOrder();
   /** Caches the operation name for each subject that was called. */
   readonly #operationsBySubject = new Map<string, string>();
@@ -92,7 +92,7 @@ export class CallSender {
       this.#sequencer,
       login,
     );
-    this.#requireLeaderHeaders = { ...options.named, ...NEEDS_LEADER };
+    this.#requireLeaderHeaders = { ...options.named, ...REQUIRE_LEADER_HEADER };
   }
 
   /** Runs a write of several steps, and reserves its position in the write order now. `write` must pass the options that it receives to each step. */
@@ -111,7 +111,7 @@ export class CallSender {
   }
 
   /** Sends a call in a batch with the other calls of this event loop turn. */
-  batched<T>(
+  sendBatched<T>(
     request: BatchCall,
     call: Call<T> & { readonly waitsFor: WaitsFor },
     options: CallOptions,
@@ -128,16 +128,16 @@ export class CallSender {
   }
 
   /** Sends a call in a message of its own. */
-  single<T>(subject: string, request: Uint8Array, call: Call<T>, options: CallOptions): Promise<T> {
+  sendAlone<T>(subject: string, request: Uint8Array, call: Call<T>, options: CallOptions): Promise<T> {
     const operation = this.#operationForSubject(subject);
     const trace = this.#dependencies.spans.startCall(operation);
     // Not all responses of Quorate's own operations start with a header that has a revision.
     const tracedCall: Call<T> =
-      trace === undefined ? call : { ...call, isHeaderless: operation.startsWith("quorate.") };
+      trace === undefined ? call : { ...call, hasNoResponseHeader: operation.startsWith("quorate.") };
     const transmit = (pending: PendingCall<unknown>): void => {
       const { transport, login } = this.#dependencies;
-      const session = login?.session ?? ANONYMOUS;
-      const sequenceHeader = call.writes ? this.#sequencer.stamp(false) : undefined;
+      const session = login?.session ?? ANONYMOUS_SESSION;
+      const sequenceHeader = call.writes ? this.#sequencer.nextHeader(false) : undefined;
       pending.markSent(session, sequenceHeader);
       const headers = requestHeaders(session, this.#headersOf(call), trace?.traceparent);
       const message: AttemptRequest = {
@@ -146,9 +146,9 @@ export class CallSender {
         timeoutMs: pending.remainingMs,
         headers,
         isWrite: call.writes,
-        stamp: sequenceHeader,
+        sequenceHeader,
       };
-      attempt(transport, message, (result) => pending.settle(result));
+      sendAttempt(transport, message, (result) => pending.settle(result));
     };
     return this.#startInSpan(trace, tracedCall, options, { bytes: request.length, transmit });
   }
@@ -177,10 +177,10 @@ export class CallSender {
 
   #startRecorded<T>(span: ClientSpan, call: Call<T>, options: CallOptions, transmission: Transmission): Promise<T> {
     const decode = (payload: Uint8Array): T => {
-      if (call.isHeaderless !== true)
+      if (call.hasNoResponseHeader !== true)
         span.set(
           "quorate.revision",
-          quietly(() => decodeHeaderRevision(payload)),
+          ignoreErrors(() => decodeHeaderRevision(payload)),
         );
       return call.decode(payload);
     };
@@ -224,20 +224,20 @@ export class CallSender {
         isStep,
         send: () => transmission.transmit(call, orderedWrite),
       };
-      if (limiter.add(entry)) call.markWaiting(limiter.isPaused ? "etcdserver: no leader" : BEHIND_OTHERS);
+      if (limiter.add(entry)) call.markWaiting(limiter.isPaused ? "etcdserver: no leader" : QUEUED_BEHIND_OTHER_CALLS);
     };
     const transmit = (call: PendingCall<unknown>): void => {
-      if (orderedWrite?.isOvertaken === true) return call.settle(failed("ABORTED", SUPERSEDED_MESSAGE, false));
+      if (orderedWrite?.isSuperseded === true) return call.settle(failedAttempt("ABORTED", SUPERSEDED_MESSAGE, false));
       if (orderedWrite?.hasEarlier !== true) return enterLimiter(call);
       call.markWaiting(WAITED_FOR_EARLIER_WRITE);
-      orderedWrite.whenDue(() => {
-        if (isClosed()) call.settle(failed("CANCELLED", "the client was closed", false));
+      orderedWrite.whenSendable(() => {
+        if (isClosed()) call.settle(failedAttempt("CANCELLED", "the client was closed", false));
         else if (limiter?.hasTimeFor(call) === false) call.expire();
         else if (!call.isDone) enterLimiter(call);
       });
     };
     const send = (call: PendingCall<unknown>): void => {
-      if (isClosed()) call.settle(failed("CANCELLED", "the client was closed", false));
+      if (isClosed()) call.settle(failedAttempt("CANCELLED", "the client was closed", false));
       else if (!call.isDone) transmit(call);
     };
     let ready = writes ? beforeWrite() : undefined;
@@ -253,7 +253,7 @@ export class CallSender {
         (error: unknown) => {
           const { code, message } = error as QuorateError;
           if (!isTemporary(error) || call.isDone || isClosed())
-            return call.settle(failed(code, message, false));
+            return call.settle(failedAttempt(code, message, false));
           ready = beforeWrite();
           sendWhenReady(call);
         },
@@ -261,12 +261,12 @@ export class CallSender {
     };
     return new PendingCall(
       { writes, decode: withHeader, timeoutMs, lostAfterMs, signal, waitsFor, needsLeader },
-      { clock, login, policy, stamper: this.#sequencer, transmit: sendWhenReady, finished },
+      { clock, login, policy, sequencer: this.#sequencer, transmit: sendWhenReady, finished },
     ).promise;
   }
 
   /** Enters a call into the write order. Later writes don't wait for an internal step of a recipe or transaction: its conditions protect it, and commits on a hot key must overlap. */
-  #enterWriteOrder({ written }: Call<unknown>, isStep: boolean): OrderedWrite | undefined {
+  #enterWriteOrder({ writtenKeys: written }: Call<unknown>, isStep: boolean): OrderedWrite | undefined {
     if (written === undefined || (isStep && this.#writeOrder.isEmpty)) return undefined;
     return this.#writeOrder.enter(written(), !isStep);
   }

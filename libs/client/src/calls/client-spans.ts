@@ -8,7 +8,7 @@ import {
   inSpan,
   inTrace,
   isSampled,
-  quietly,
+  ignoreErrors,
   startSpan,
   TRACEPARENT,
   traceparentOf,
@@ -46,8 +46,8 @@ export class ClientSpans {
   /** Returns the caller's trace context, even if it is not sampled: the cluster must follow that sampling decision too. */
   context(): string | undefined {
     const { traceparent } = this.options;
-    if (traceparent === undefined) return quietly(activeTraceparent);
-    const context = quietly(traceparent);
+    if (traceparent === undefined) return ignoreErrors(activeTraceparent);
+    const context = ignoreErrors(traceparent);
     return typeof context === "string" && TRACEPARENT.test(context) ? context : undefined;
   }
 
@@ -148,7 +148,7 @@ export class ClientSpan {
 
   /** Sets an attribute. An empty string and 0 mean that the value is unknown, and are skipped. */
   set(name: string, value: string | number | undefined): void {
-    if (value && this.isRecording) quietly(() => this.span!.setAttribute(name, value));
+    if (value && this.isRecording) ignoreErrors(() => this.span!.setAttribute(name, value));
   }
 
   /** Makes this step the parent of the spans and calls of `work`. */
@@ -176,7 +176,7 @@ export class ClientSpan {
   /** Adds the event `exception`. By default it has only the error's type and stack frames, because a message may quote a payload. */
   recordError(error: unknown): void {
     if (!this.isRecording) return;
-    quietly(() => {
+    ignoreErrors(() => {
       const { name = "_OTHER", message, stack = "" }: Partial<Error> = error instanceof Error ? error : {};
       const messageAttribute = this.showsMessages && {
         "exception.message": (message ?? String(error)).slice(0, ERROR_CHARACTERS_MAX),
@@ -192,7 +192,7 @@ export class ClientSpan {
 
   /** Ends the span with only the type of the error, because its message may quote a key or a value. */
   fail(error: unknown): void {
-    const type = quietly(() => {
+    const type = ignoreErrors(() => {
       if (!(error instanceof QuorateError)) return error instanceof Error ? error.name : undefined;
       this.set("db.response.status_code", error.code);
       if (error.outcome === "unknown") this.set("quorate.outcome", "unknown");
@@ -207,7 +207,7 @@ export class ClientSpan {
     if (span === undefined || this.#hasEnded) return;
     this.set("error.type", errorType);
     this.#hasEnded = true;
-    quietly(() => {
+    ignoreErrors(() => {
       if (errorType !== undefined) span.setStatus({ code: STATUS_ERROR });
       span.end();
     });
@@ -229,12 +229,12 @@ function startClientSpan(
   parent: string | undefined,
   showsMessages?: boolean,
 ): ClientSpan | undefined {
-  const span = quietly(() => startSpan(start));
-  const traceparent = quietly(() => traceparentOf(span));
+  const span = ignoreErrors(() => startSpan(start));
+  const traceparent = ignoreErrors(() => traceparentOf(span));
   if (traceparent === undefined) return passThroughSpan(parent);
   return new ClientSpan(
     traceparent,
-    quietly(() => span!.isRecording()) === true ? span : undefined,
+    ignoreErrors(() => span!.isRecording()) === true ? span : undefined,
     showsMessages,
   );
 }
@@ -249,7 +249,7 @@ function messagingAttributes(queue: string, name: string, type: string): Attribu
 }
 
 function formatKeyAttribute(about: BatchCall | Uint8Array): string | undefined {
-  const key = "kind" in about ? quietly(() => firstKeyOf(about)) : about;
+  const key = "kind" in about ? ignoreErrors(() => firstKeyOf(about)) : about;
   return key == null ? undefined : keyText(key.subarray(0, KEY_BYTES_MAX));
 }
 

@@ -2,8 +2,8 @@ import { etcdserverpb, type PublicSubjects } from "@quorate/protocol";
 import type { Headers } from "@quorate/transport";
 import type { QuorateErrorCode } from "../errors";
 import type { HealthCheck } from "../policy/broker-choice";
-import { ANONYMOUS, requestHeaders, NEEDS_LEADER, type RequestLogin } from "./login-session";
-import { attempt } from "./transport-failure";
+import { ANONYMOUS_SESSION, requestHeaders, REQUIRE_LEADER_HEADER, type RequestLogin } from "./login-session";
+import { sendAttempt } from "./transport-failure";
 
 export interface HealthCheckOptions {
   readonly subjects: PublicSubjects;
@@ -26,9 +26,9 @@ export function createHealthCheck(
 ): HealthCheck {
   const subject = subjects.api("lease", "keepalive");
   return ({ checks, isPrivate }, { timeoutMs, waitsForLeader }, done) => {
-    const session = (isPrivate() ? login?.session : undefined) ?? ANONYMOUS;
-    const headers = { ...requestHeaders(session, named), ...(!waitsForLeader && NEEDS_LEADER) };
-    attempt(checks, { subject, payload: EMPTY_KEEP_ALIVE_REQUEST, timeoutMs, headers }, (result) =>
+    const session = (isPrivate() ? login?.session : undefined) ?? ANONYMOUS_SESSION;
+    const headers = { ...requestHeaders(session, named), ...(!waitsForLeader && REQUIRE_LEADER_HEADER) };
+    sendAttempt(checks, { subject, payload: EMPTY_KEEP_ALIVE_REQUEST, timeoutMs, headers }, (result) =>
       done(result.kind === "ok" || AUTH_FAILURE_CODES.includes(result.code)),
     );
   };

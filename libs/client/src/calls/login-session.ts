@@ -23,10 +23,10 @@ export function requestHeaders(
 }
 
 /** etcd's "require leader" header: a gateway without a leader rejects the call at once. */
-export const NEEDS_LEADER: Headers = { hasleader: "true" };
+export const REQUIRE_LEADER_HEADER: Headers = { hasleader: "true" };
 
 /** The session of a client without credentials. */
-export const ANONYMOUS = createLoginSession(undefined);
+export const ANONYMOUS_SESSION = createLoginSession(undefined);
 
 /** The login that all requests of a client share. */
 export interface RequestLogin {

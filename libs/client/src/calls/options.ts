@@ -5,7 +5,7 @@
  * A call obeys an option or refuses it. An ignored one would silently remove a TTL, a delay, a limit or a condition.
  */
 import { invalidArgument } from "../errors";
-import { described } from "../values/bytes";
+import { describeValue } from "../values/bytes";
 import { isRecord } from "../values/record";
 
 /** An option whose values have the type `T`. */
@@ -61,10 +61,10 @@ function numberOption(mustBe: string, accepts: (value: number) => boolean): Opti
 export const BOOLEAN = option<boolean>("true or false", (value) => typeof value === "boolean");
 export const STRING = option<string>("a string", (value) => typeof value === "string");
 export const ID = option<bigint>("a bigint, such as lease.id", (value) => typeof value === "bigint");
-export const AMOUNT = numberOption("a whole number above 0", (n) => Number.isSafeInteger(n) && n > 0);
+export const POSITIVE_INTEGER = numberOption("a whole number above 0", (n) => Number.isSafeInteger(n) && n > 0);
 export const LIMIT = numberOption(
   "a whole number above 0, or Infinity",
-  (n) => n === Infinity || AMOUNT.accepts(n),
+  (n) => n === Infinity || POSITIVE_INTEGER.accepts(n),
 );
 export const REVISION = numberOption(
   "a revision: a whole number from 0 to 2^53",
@@ -139,7 +139,7 @@ export class CallDeclaration<Group extends OptionGroup> {
    */
   check<Given extends OptionsOf<Group> & NoExtraOptions<Given, Group>>(input: Given): Given {
     if (!isRecord(input))
-      throw invalidArgument(`The options of ${this.call} must be an object, not ${described(input)}`);
+      throw invalidArgument(`The options of ${this.call} must be an object, not ${describeValue(input)}`);
     const options = "createRevision" in input ? this.#withoutKeyValue(input) : input;
     for (const name in options) this.#checkOption(name, options[name]);
     for (const name of this.#required)
@@ -158,7 +158,7 @@ export class CallDeclaration<Group extends OptionGroup> {
     }
     if (declared === undefined) throw this.#unknownOptionError(name);
     if (declared.accepts(value)) return;
-    const { mustBe, describe = described } = declared;
+    const { mustBe, describe = describeValue } = declared;
     throw invalidArgument(`The option ${name} must be ${mustBe}, not ${describe(value)}`);
   }
 
@@ -182,7 +182,7 @@ export class CallDeclaration<Group extends OptionGroup> {
 }
 
 /** Returns the check for a call that has no options. Such a function may be passed to `map`, which adds an index argument, so only an object counts as options. */
-export function withoutOptions(
+export function rejectOptions(
   call: string,
   advice?: Readonly<Record<string, string>>,
 ): (extra: unknown) => void {

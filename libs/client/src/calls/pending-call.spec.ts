@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import { PendingCall } from "./pending-call";
-import { failed } from "./transport-failure";
+import { failedAttempt } from "./transport-failure";
 
 describe("a read whose second attempt meets the deadline", () => {
   it.each([
@@ -16,7 +16,7 @@ describe("a read whose second attempt meets the deadline", () => {
         transmit: (pending) => {
           pending.markSent();
           attempts += 1;
-          if (attempts === 1) pending.settle(failed("UNAVAILABLE", "nobody", false));
+          if (attempts === 1) pending.settle(failedAttempt("UNAVAILABLE", "nobody", false));
         },
         finished: () => undefined,
       },

@@ -1,14 +1,14 @@
 import type { Clock, Timer } from "@quorate/base";
-import { timedOutUnsent, type QuorateError, type QuorateErrorCode } from "../errors";
-import { failureNamed } from "../failure";
+import { unsentTimeoutError, type QuorateError, type QuorateErrorCode } from "../errors";
+import { identifyFailure } from "../failure";
 import { callError, needsLogin, type FailureReport } from "./access-error";
-import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
+import { ANONYMOUS_SESSION, type LoginSession, type RequestLogin } from "./login-session";
 import type { CallKind, CallPolicy } from "../policy/call-policy";
 import type { AttemptEnd } from "../policy/lane";
 import { BACK_OFF, retryDelayMs } from "../policy/retries";
 import type { ResponseHeader } from "../values/results";
 import { callback, CallDeclaration, MILLISECONDS, SIGNAL, type OptionsOf } from "./options";
-import type { Stamp, WriteStamper } from "./write-stamper";
+import type { SequenceHeader, WriteSequencer } from "./write-stamper";
 
 export const CALL_OPTIONS = {
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: the client's `timeoutMs`. */
@@ -62,7 +62,7 @@ export interface PendingCallDependencies {
   /** The login state. `undefined` if the client has no credentials. */
   readonly login?: RequestLogin | undefined;
   readonly policy?: CallPolicy;
-  readonly stamper?: WriteStamper;
+  readonly sequencer?: WriteSequencer;
 }
 
 /** Error codes that come from the store itself, and so prove that a member executed the call. */
@@ -94,8 +94,8 @@ export class PendingCall<T> {
   #unsentReason: FailureReport | undefined;
   #sent = false;
   /** The session of the last attempt. */
-  #session = ANONYMOUS;
-  #sequenceHeader: Stamp | undefined;
+  #session = ANONYMOUS_SESSION;
+  #sequenceHeader: SequenceHeader | undefined;
   #renewals = 0;
   #resends = 0;
   #done = false;
@@ -151,7 +151,7 @@ export class PendingCall<T> {
   }
 
   /** Called before the request is sent. From then on, the outcome of a write is unknown until the response. */
-  markSent(session: LoginSession = ANONYMOUS, sequenceHeader?: Stamp): void {
+  markSent(session: LoginSession = ANONYMOUS_SESSION, sequenceHeader?: SequenceHeader): void {
     this.#sequenceHeader = sequenceHeader;
     this.#sent = true;
     this.#retryReason = undefined;
@@ -197,8 +197,8 @@ export class PendingCall<T> {
   }
 
   #resend(failure: FailedAttempt): void {
-    const { stamper, policy } = this.#dependencies;
-    stamper?.learnEpoch(failure.details!);
+    const { sequencer: stamper, policy } = this.#dependencies;
+    stamper?.updateEpoch(failure.details!);
     policy?.attemptEnded(this, this.#options, "stale");
     this.#sent = false;
     this.#resends += 1;
@@ -213,7 +213,7 @@ export class PendingCall<T> {
     if (code === "DEADLINE_EXCEEDED") return "overloaded";
     if (unknownOutcome) return "other";
     if (STORE_ERROR_CODES.has(code)) return "answered";
-    const failureName = failureNamed(name, message);
+    const failureName = identifyFailure(name, message);
     if (failureName === "too-many-requests") return "overloaded";
     const waitsForLeader = failureName === "no-leader" && this.#dependencies.policy?.waitsForLeaderInClient(this.#options);
     return waitsForLeader === true ? "no-leader" : "other";
@@ -279,10 +279,10 @@ export class PendingCall<T> {
     if (unsent !== undefined) return this.#fail("UNAVAILABLE", unsent.message, this.#sent, unsent);
     const why = this.whyRepeated;
     const message = `context deadline exceeded${why === undefined ? "" : `: ${why.message}`}`;
-    const name = why && failureNamed(why.name, why.message);
+    const name = why && identifyFailure(why.name, why.message);
     if (this.#sent || this.#done) return this.#fail("DEADLINE_EXCEEDED", message, this.#sent, { name });
     this.#finish();
-    this.#reject(timedOutUnsent(message, name));
+    this.#reject(unsentTimeoutError(message, name));
   }
 
   #retryLater(why: FailureReport): void {
@@ -309,7 +309,7 @@ export class PendingCall<T> {
     if (this.#done) return;
     const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
     // This must precede #finish, which releases the next write of the same keys.
-    if (outcome === "unknown" && this.#sequenceHeader !== undefined) this.#dependencies.stamper?.giveUp(this.#sequenceHeader);
+    if (outcome === "unknown" && this.#sequenceHeader !== undefined) this.#dependencies.sequencer?.abandon(this.#sequenceHeader);
     this.#finish();
     this.#reject(callError(code, { message, name, details }, outcome, cause));
   }

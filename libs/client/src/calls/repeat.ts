@@ -1,16 +1,16 @@
 import type { Clock } from "@quorate/base";
-import { cancelled, QuorateError } from "../errors";
+import { cancelledError, QuorateError } from "../errors";
 import { OutageWarning } from "./outage-warning";
 import { retryDelayMs } from "../policy/retries";
 
-export interface RepeatOptions {
+export interface RetryOptions {
   readonly clock: Clock;
   /** Ends the attempts. The promise rejects with CANCELLED. */
   readonly signal?: AbortSignal | undefined;
   /** Milliseconds after which no new attempt starts. Default: no limit. */
   readonly retryForMs?: number | undefined;
   /** Returns true if the call is retried after this failure. Default: {@link isTemporary}. */
-  readonly after?: (error: unknown) => boolean;
+  readonly shouldRetry?: (error: unknown) => boolean;
 }
 
 /**
@@ -20,9 +20,9 @@ export interface RepeatOptions {
  * @param call Gets the number of the attempt, counted from 1.
  * @throws {QuorateError} Any other failure at once, or the last one when the time is over.
  */
-export async function repeat<T>(
+export async function retryWithBackoff<T>(
   call: (attempts: number) => Promise<T>,
-  { clock, signal, retryForMs: forMs = Infinity, after = isTemporary }: RepeatOptions,
+  { clock, signal, retryForMs: forMs = Infinity, shouldRetry: after = isTemporary }: RetryOptions,
 ): Promise<T> {
   const deadline = clock.now() + forMs;
   const outage = forMs === Infinity ? new OutageWarning("A lock, an election or a queue", clock) : undefined;
@@ -50,7 +50,7 @@ export function delay(clock: Clock, delayMs: number, signal: AbortSignal | undef
   return new Promise((resolve, reject) => {
     const abort = (): void => {
       timer.cancel();
-      reject(cancelled(signal!));
+      reject(cancelledError(signal!));
     };
     const timer = clock.setTimer(delayMs, () => {
       signal?.removeEventListener("abort", abort);

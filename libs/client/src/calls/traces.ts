@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { withoutOptions } from "./options";
+import { rejectOptions } from "./options";
 
 // Uses the application's own OpenTelemetry without importing it. Every copy of `@opentelemetry/api` 1.x finds the registered context
 // manager and tracer provider, and the span of a context, under these two symbols.
@@ -69,7 +69,7 @@ export function traceIdOf(traceparent: string): string {
 }
 
 /** Returns `undefined` if `observe` throws: a fault of the application's tracer must not fail a call. */
-export function quietly<T>(observe: () => T): T | undefined {
+export function ignoreErrors<T>(observe: () => T): T | undefined {
   try {
     return observe();
   } catch {
@@ -108,7 +108,7 @@ export function startSpan({ name, kind, attributes, cause }: SpanStart): Span | 
 
 export function inSpan<T>(span: object, work: () => T): T {
   const manager = otelGlobals()?.context;
-  const context = quietly(() => manager?.active().setValue(OTEL_SPAN_KEY, span));
+  const context = ignoreErrors(() => manager?.active().setValue(OTEL_SPAN_KEY, span));
   return context === undefined ? work() : manager!.with(context, work);
 }
 
@@ -129,10 +129,10 @@ export function inTraceOf<T>({ traceparent }: Traced, work: () => T): T {
   return isSampled(traceparent) && TRACEPARENT.test(traceparent!) ? inTrace(traceparent!, work) : work();
 }
 
-const checkForEachOptions = withoutOptions("forEach", { signal: "Give it to the watch or the informer." });
+const checkForEachOptions = rejectOptions("forEach", { signal: "Give it to the watch or the informer." });
 
 /** Calls `handler` for one event after the other, each in the trace of its write. An error of the handler ends the events. */
-export async function handleEach<E extends Traced>(
+export async function forEachInTrace<E extends Traced>(
   events: AsyncIterable<E>,
   handler: (event: E) => unknown,
   extra?: unknown,

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, messageOf, decodeUtf8 } from "@quorate/base";
-import { WRITE_STAMP_HEADER } from "@quorate/protocol";
+import { WRITE_SEQUENCE_HEADER } from "@quorate/protocol";
 import {
   type Headers,
   type InstanceRequestOptions,
@@ -11,12 +11,12 @@ import {
 import { errorCodeOf, statusOfCode, type QuorateErrorCode } from "../errors";
 import type { FailureReport } from "./access-error";
 import type { AttemptResult } from "./pending-call";
-import type { Stamp } from "./write-stamper";
+import type { SequenceHeader } from "./write-stamper";
 
 /** Sends one request to a gateway. Every failure goes to `settle`, also that of a request which is too large to be sent. */
-export function attempt(
+export function sendAttempt(
   transport: Pick<Transport, "request">,
-  { subject, payload, timeoutMs, headers, isWrite = false, stamp }: AttemptRequest,
+  { subject, payload, timeoutMs, headers, isWrite = false, sequenceHeader: stamp }: AttemptRequest,
   settle: (result: AttemptResult) => void,
 ): void {
   try {
@@ -27,23 +27,23 @@ export function attempt(
     };
     transport.request(subject, payload, options, (result) => settle(toAttemptResult(result, subject)));
   } catch (error) {
-    settle(failed("INVALID_ARGUMENT", messageOf(error), false));
+    settle(failedAttempt("INVALID_ARGUMENT", messageOf(error), false));
   }
 }
 
 /** The largest timeout that the `Grpc-Timeout` header can carry: it has at most eight digits. */
 const GRPC_TIMEOUT_MS_MAX = 99_999_999;
 
-function attemptHeaders(sessionHeaders: Headers, timeoutMs: number, sequenceHeader: Stamp | undefined): Headers {
+function attemptHeaders(sessionHeaders: Headers, timeoutMs: number, sequenceHeader: SequenceHeader | undefined): Headers {
   const headers: Record<string, string> = { ...sessionHeaders };
   // Tells the gateway when the client stops waiting for the response.
   if (timeoutMs <= GRPC_TIMEOUT_MS_MAX) headers["Grpc-Timeout"] = `${Math.ceil(timeoutMs)}m`;
-  if (sequenceHeader !== undefined) headers[WRITE_STAMP_HEADER] = sequenceHeader.text;
+  if (sequenceHeader !== undefined) headers[WRITE_SEQUENCE_HEADER] = sequenceHeader.text;
   return headers;
 }
 
 /** Returns the result that a gateway would give for a request which it refuses. */
-export function refusal(code: QuorateErrorCode, message: string): RequestResult {
+export function errorResult(code: QuorateErrorCode, message: string): RequestResult {
   const headers = serviceErrorHeaders({ code: statusOfCode(code), message, unknownOutcome: false });
   return { kind: "answer", payload: EMPTY_BYTES, headers };
 }
@@ -63,12 +63,12 @@ export interface AttemptRequest {
   /** The headers of the login session. */
   readonly headers: Headers;
   readonly isWrite?: boolean;
-  readonly stamp?: Stamp | undefined;
+  readonly sequenceHeader?: SequenceHeader | undefined;
 }
 
 /** The broker's error text when `max_subscriptions` is reached. */
-export const SUBSCRIPTION_LIMIT = "maximum subscriptions exceeded";
-export const SUBSCRIPTION_REFUSED = `the broker has refused a subscription: ${SUBSCRIPTION_LIMIT}. Raise max_subscriptions of the broker, the account or the user`;
+export const SUBSCRIPTION_LIMIT_TEXT = "maximum subscriptions exceeded";
+export const SUBSCRIPTION_REFUSED = `the broker has refused a subscription: ${SUBSCRIPTION_LIMIT_TEXT}. Raise max_subscriptions of the broker, the account or the user`;
 
 /** JetStream's acknowledgement of a message, or its refusal, with the name of the stream. */
 const JETSTREAM_ACK = /^\{(?:"error":\{.*\},)?"stream": ?"([^"]+)",(?:"domain":"[^"]*",)? ?"seq": ?\d/;
@@ -98,16 +98,16 @@ function convertResult(result: RequestResult, subject: string | undefined): Atte
         const message =
           `Cannot read the answer: the JetStream stream "${stream}" has answered first, because it covers the cluster's subjects or inboxes. ` +
           "Take those out of the stream's subjects";
-        return failed("INTERNAL", message, true); // the service has got the request too
+        return failedAttempt("INTERNAL", message, true); // the service has got the request too
       }
       const error = serviceErrorOf(result.headers);
       if (error === undefined) return { kind: "ok", payload: result.payload };
-      return failed(errorCodeOf(error.code), error.message, error.unknownOutcome, error);
+      return failedAttempt(errorCodeOf(error.code), error.message, error.unknownOutcome, error);
     }
     case "no-responders": {
       const hint =
         subject === undefined ? "" : `: is "${subject.split(".")[1]}" its name, and does it run?`;
-      return failed("UNAVAILABLE", `no gateway of this cluster answers on the broker${hint}`, false);
+      return failedAttempt("UNAVAILABLE", `no gateway of this cluster answers on the broker${hint}`, false);
     }
     case "not-sent":
       return {
@@ -122,18 +122,18 @@ function convertResult(result: RequestResult, subject: string | undefined): Atte
     case "no-answer":
       switch (result.why) {
         case "timeout":
-          return failed("DEADLINE_EXCEEDED", "context deadline exceeded", true);
+          return failedAttempt("DEADLINE_EXCEEDED", "context deadline exceeded", true);
         case "disconnected":
-          return failed("UNAVAILABLE", "the connection to the broker broke before the answer came", true);
+          return failedAttempt("UNAVAILABLE", "the connection to the broker broke before the answer came", true);
         case "abandoned":
-          return failed("UNAVAILABLE", "the gateway stopped serving before the answer came", true);
+          return failedAttempt("UNAVAILABLE", "the gateway stopped serving before the answer came", true);
         case "closed":
-          return failed("CANCELLED", "the client was closed", true);
+          return failedAttempt("CANCELLED", "the client was closed", true);
       }
   }
 }
 
-export function failed(
+export function failedAttempt(
   code: QuorateErrorCode,
   message: string,
   unknownOutcome: boolean,

@@ -7,7 +7,7 @@ import { Subjects } from "@quorate/wire";
 import { KeySpace } from "../kv/key-space";
 import type { ScriptedFanout } from "../../testing/scripted-fanout";
 import { ScriptedStore } from "../../testing/scripted-store";
-import { watchEvent } from "../watch/watch";
+import { decodeWatchEvent } from "../watch/watch";
 import { WatchConnection } from "./watch-connection";
 
 const WINDOW_BYTES = 500_000;
@@ -50,7 +50,7 @@ class Bench {
         newStreamId: () => (this.#streams += 1n) as StreamId,
         consumer: (items, delivery) => {
           const events = items.flatMap((item) => (item.kind === "events" ? item.events : []));
-          for (const event of events) this.seenKeys.push(watchEvent(event, KeySpace.whole).keyValue.keyText);
+          for (const event of events) this.seenKeys.push(decodeWatchEvent(event, KeySpace.whole).keyValue.keyText);
           if (events.length > 0) this.#waiting.push(delivery);
         },
       },
@@ -157,11 +157,11 @@ describe("WatchConnection", () => {
     bench.store.put("a", "1");
     bench.time.advance(10);
     bench.replaceFanout();
-    expect(bench.fanout.wanted).toEqual([[3, 3]]);
+    expect(bench.fanout.requestedRevisions).toEqual([[3, 3]]);
     bench.store.put("b", "2");
     bench.time.advance(10);
     bench.replaceFanout();
-    expect(bench.fanout.wanted).toEqual([[4, 4]]);
+    expect(bench.fanout.requestedRevisions).toEqual([[4, 4]]);
     expect(bench.seenKeys).toEqual(["a", "b"]); // also events that aren't consumed yet come once
   });
 
@@ -173,10 +173,10 @@ describe("WatchConnection", () => {
     bench.fill(1);
     bench.network.faults.cutOneWay("fanout0", "client");
     bench.time.advance(60_000);
-    expect(far.wanted).toEqual([]);
+    expect(far.requestedRevisions).toEqual([]);
     await drained;
     bench.time.advance(60_000);
-    expect(far.wanted).toHaveLength(1);
+    expect(far.requestedRevisions).toHaveLength(1);
   });
 
   it("prefers the near fan-out, and takes another one while that doesn't serve", () => {
@@ -185,10 +185,10 @@ describe("WatchConnection", () => {
     const near = bench.fanout;
     bench.watch(0);
     bench.fill(1);
-    expect([near.wanted, far.wanted]).toEqual([[[0]], []]);
+    expect([near.requestedRevisions, far.requestedRevisions]).toEqual([[[0]], []]);
     bench.network.crash("fanout0");
     bench.time.advance(5000);
-    expect(far.wanted).toHaveLength(1);
+    expect(far.requestedRevisions).toHaveLength(1);
     bench.store.put("later", "1");
     bench.time.advance(10);
     expect(bench.seenKeys).toEqual(["key0", "later"]);

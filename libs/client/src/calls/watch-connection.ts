@@ -36,7 +36,7 @@ import {
 import type { QuorateError } from "../errors";
 import type { WatchThrottles } from "../policy/call-policy";
 import { callError, needsLogin, AccessError } from "./access-error";
-import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
+import { ANONYMOUS_SESSION, type LoginSession, type RequestLogin } from "./login-session";
 import type { OutageWarning } from "./outage-warning";
 import { QuotaError } from "./quota-error";
 import { isTemporary } from "./repeat";
@@ -372,7 +372,7 @@ export class WatchConnection {
   }
 
   get #session(): LoginSession {
-    return this.dependencies.login?.session ?? ANONYMOUS;
+    return this.dependencies.login?.session ?? ANONYMOUS_SESSION;
   }
 
   /** Handles a rejection of the user: logs in again if that may help, and otherwise fails the stream. Returns whether there was such a rejection. */

@@ -5,7 +5,7 @@
  *
  * That alone would allow only one write of a key per round trip. But the cluster keeps the order within one message, so a write may also be sent in the same message as the writes before it.
  */
-import { everyKey, includes, type KeyRange } from "../values/key-range";
+import { everyKey, rangeIncludes, type KeyRange } from "../values/key-range";
 
 /** A key or a range, as the cluster knows it. Its bytes must not change while the write is pending. */
 export interface WrittenKeys {
@@ -32,7 +32,7 @@ export class OrderedWrite {
   /** False if the write may be sent again after an ordinary response. Later writes must then wait until it has finished. */
   mayShareMessage = true;
   /** True if a later write of the same keys has or may have taken effect. This write must then not be sent again. */
-  isOvertaken = false;
+  isSuperseded = false;
   /** The message in which it was last sent. */
   #message: object | undefined;
   /** The unfinished writes that directly precede this one. */
@@ -47,7 +47,7 @@ export class OrderedWrite {
 
   /** @param onDone Called when this write and all earlier writes of its keys have finished. From then on `keys` is empty. */
   constructor(
-    public written: readonly WrittenKeys[],
+    public keys: readonly WrittenKeys[],
     private readonly onDone: (write: OrderedWrite) => void,
   ) {}
 
@@ -55,7 +55,7 @@ export class OrderedWrite {
     return this.#predecessors !== undefined && this.#predecessors.size > 0;
   }
 
-  follow(earlier: OrderedWrite): void {
+  addPredecessor(earlier: OrderedWrite): void {
     if (earlier === this || this.#predecessors?.has(earlier) === true) return;
     (this.#predecessors ??= new Set()).add(earlier);
     (earlier.#successors ??= []).push(this);
@@ -63,19 +63,19 @@ export class OrderedWrite {
   }
 
   /** Calls `send` once each earlier write has finished or is queued for the current batch. */
-  whenDue(send: () => void): void {
+  whenSendable(send: () => void): void {
     if (this.#blockerCount === 0) send();
     else this.#send = send;
   }
 
   /** Called when the write is queued for the current batch. */
-  queued(): void {
+  markQueued(): void {
     this.#setQueued(this.mayShareMessage && this.#blockerCount === 0);
     if (this.#isQueued) this.#wakeSuccessors();
   }
 
   /** Called when the batcher takes the write from its queue to build messages. */
-  dequeued(): void {
+  markDequeued(): void {
     this.#setQueued(false);
   }
 
@@ -91,8 +91,8 @@ export class OrderedWrite {
   }
 
   /** Marks the predecessors as superseded. Called if this write, or a later one in its message, has or may have taken effect. */
-  overtakeEarlier(): void {
-    for (const earlier of this.#predecessors ?? []) earlier.isOvertaken = true;
+  supersedePredecessors(): void {
+    for (const earlier of this.#predecessors ?? []) earlier.isSuperseded = true;
   }
 
   /** Called when the write has succeeded or failed. */
@@ -112,7 +112,7 @@ export class OrderedWrite {
   #advance(): void {
     if (this.#hasEnded && !this.hasEarlier) {
       this.onDone(this);
-      this.written = NO_KEYS;
+      this.keys = NO_KEYS;
       this.#message = undefined;
       if (this.#successors === undefined) return;
       for (const later of this.#successors) {
@@ -170,16 +170,16 @@ export class WriteOrder {
     const write = new OrderedWrite(replacesAll ? EVERY_KEY : writtenKeys, this.#forget);
     if (hasRange || this.#rangeWrites.size > 0)
       for (const earlier of hasRange ? this.#writes : this.#rangeWrites)
-        if (keysOverlap(earlier.written, write.written)) write.follow(earlier);
+        if (keysOverlap(earlier.keys, write.keys)) write.addPredecessor(earlier);
     if (replacesAll) {
       this.#writes = [];
       this.#rangeWrites.clear();
     }
-    for (const keys of write.written) {
+    for (const keys of write.keys) {
       if (isRange(keys)) continue;
       const hash = hashOf(keys.key!);
       const last = this.#lastWriteByKeyHash.get(hash);
-      if (last !== undefined) write.follow(last);
+      if (last !== undefined) write.addPredecessor(last);
       if (blocksLaterWrites) this.#lastWriteByKeyHash.set(hash, write);
     }
     if (blocksLaterWrites) this.#add(write, hasRange);
@@ -189,12 +189,12 @@ export class WriteOrder {
   #add(write: OrderedWrite, hasRange: boolean): void {
     if (hasRange) this.#rangeWrites.add(write);
     if (this.#writes.push(write) <= this.#pruneThreshold) return;
-    this.#writes = this.#writes.filter(({ written }) => written.length > 0);
+    this.#writes = this.#writes.filter(({ keys: written }) => written.length > 0);
     this.#pruneThreshold = 2 * this.#writes.length + FINISHED_WRITES_MAX;
   }
 
   readonly #forget = (write: OrderedWrite): void => {
-    for (const keys of write.written) {
+    for (const keys of write.keys) {
       if (isRange(keys)) this.#rangeWrites.delete(write);
       else {
         const hash = hashOf(keys.key!);
@@ -211,7 +211,7 @@ function isRange({ rangeEnd }: WrittenKeys): boolean {
 function keysOverlap(some: readonly WrittenKeys[], others: readonly WrittenKeys[]): boolean {
   const rangeOf = ({ key, rangeEnd }: WrittenKeys): KeyRange => ({ start: key!, end: rangeEnd ?? undefined });
   return some.some((keys) =>
-    others.some((other) => includes(rangeOf(keys), other.key!) || includes(rangeOf(other), keys.key!)),
+    others.some((other) => rangeIncludes(rangeOf(keys), other.key!) || rangeIncludes(rangeOf(other), keys.key!)),
   );
 }
 

@@ -1,14 +1,14 @@
 import { randomInt } from "node:crypto";
-import { parseEpochDetails, NO_EPOCH, writeStampText } from "@quorate/protocol";
+import { parseEpochDetails, NO_EPOCH, formatWriteSequence } from "@quorate/protocol";
 
 /** The sequence number of one message of writes, and the header value that carries it. */
-export interface Stamp {
+export interface SequenceHeader {
   readonly sequence: number;
   readonly text: string;
 }
 
 /** Numbers a client's writes, so that one with an unknown outcome can't take effect after a later one. `WriteSequence` explains the protocol. */
-export class WriteStamper {
+export class WriteSequencer {
   readonly #clientId = randomInt(2 ** 47, 2 ** 48);
   #sequence = 0;
   #highestAbandoned = 0;
@@ -19,12 +19,12 @@ export class WriteStamper {
    *
    * @param repeatsKeys Whether the message has several writes of one key.
    */
-  stamp(repeatsKeys: boolean): Stamp {
+  nextHeader(repeatsKeys: boolean): SequenceHeader {
     const sequence = (this.#sequence += 1);
-    const text = writeStampText({
+    const text = formatWriteSequence({
       client: this.#clientId,
       sequence,
-      givenUp: this.#highestAbandoned,
+      highestAbandoned: this.#highestAbandoned,
       repeatsKeys,
       epoch: this.#epoch,
     });
@@ -32,7 +32,7 @@ export class WriteStamper {
   }
 
   /** Called when a write of this message has ended with an unknown outcome. */
-  giveUp({ sequence }: Stamp): void {
+  abandon({ sequence }: SequenceHeader): void {
     this.#highestAbandoned = Math.max(this.#highestAbandoned, sequence);
   }
 
@@ -41,7 +41,7 @@ export class WriteStamper {
    *
    * @param details The fields of the failure `stale-write`.
    */
-  learnEpoch(details: string): void {
+  updateEpoch(details: string): void {
     this.#epoch = parseEpochDetails(details);
   }
 }

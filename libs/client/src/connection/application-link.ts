@@ -10,7 +10,7 @@ import {
   type Subscription,
   type TransportStatus,
 } from "@quorate/transport";
-import { natsHeaders } from "@quorate/transport-nats";
+import { toNatsHeaders } from "@quorate/transport-nats";
 import { createInbox } from "nats";
 import type { NatsConnectionLike, NatsMessageLike, NatsSubscriptionLike } from "./nats-connection";
 
@@ -70,7 +70,7 @@ export class ApplicationLink implements BrokerLink {
       // Copied, because the connection keeps the payload until the end of the turn.
       this.#connection.publish(subject, Buffer.from(payload), {
         ...(reply !== undefined && { reply }),
-        ...(headers !== undefined && { headers: natsHeaders(headers) }),
+        ...(headers !== undefined && { headers: toNatsHeaders(headers) }),
       });
       return true;
     } catch (error) {

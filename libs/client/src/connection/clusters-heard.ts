@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, decodeUtf8, type Clock } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
 
-export interface ListenOptions {
+export interface DiscoveryOptions {
   /** The prefix of the subjects on which the broker lets the transport receive. */
   readonly inboxPrefix: string;
   /** The names of the services to ask. */
@@ -19,7 +19,7 @@ export function infoSubject(service: string): string {
 
 /** Returns the sorted names of the clusters whose services respond through the broker. A user without permission for service discovery finds none. */
 export async function discoverClusterNames(
-  { inboxPrefix, services, listenMs, expected }: ListenOptions,
+  { inboxPrefix, services, listenMs, expected }: DiscoveryOptions,
   {
     transport,
     clock,

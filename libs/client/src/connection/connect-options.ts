@@ -13,7 +13,7 @@ import {
 } from "../calls/options";
 import { invalidArgument } from "../errors";
 import type { CredentialsSource } from "../login/login";
-import { described } from "../values/bytes";
+import { describeValue } from "../values/bytes";
 import type { NatsConnectionLike } from "./nats-connection";
 import { isRecord } from "../values/record";
 
@@ -143,7 +143,7 @@ const TLS = new CallDeclaration("tls", TLS_OPTIONS);
 export function checkConnectOptions(options: ConnectOptions | SharedConnectOptions): void {
   if (!isRecord(options as unknown))
     throw invalidArgument(
-      `connect needs options, such as { servers: "nats://127.0.0.1:4222" }, not ${described(options)}`,
+      `connect needs options, such as { servers: "nats://127.0.0.1:4222" }, not ${describeValue(options)}`,
     );
   if (isConnection(options))
     throw invalidArgument("Give a NATS connection as an option: connect({ connection })");

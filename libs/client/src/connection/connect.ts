@@ -13,7 +13,7 @@ import type { LeaderSearch } from "../policy/call-policy";
 import { warnOnce } from "../warnings";
 import { ApplicationLink } from "./application-link";
 import { privacyError, type BrokerServerInfo, type PrivacyCheck } from "./broker-privacy";
-import { Denials } from "./denials";
+import { BrokerDenials } from "./denials";
 import { KnownBrokers } from "./known-brokers";
 import type { BrokerOptions, ClusterOptions, SharedConnectionOptions } from "./connect-options";
 
@@ -25,11 +25,11 @@ interface InboxOptions extends ClusterOptions {
 export type AnyConnectOptions = InboxOptions & (BrokerOptions | SharedConnectionOptions);
 
 /** An open transport, and the prefix of the subjects on which the broker lets it receive. */
-export interface Connected {
+export interface OpenConnection {
   readonly transport: Transport;
   readonly inboxPrefix: string;
   readonly secrecy: PrivacyCheck;
-  readonly denials: Denials;
+  readonly denials: BrokerDenials;
   /** Chooses the broker, and moves to another if needed. `undefined` if the connection is the application's. */
   readonly choice?: LeaderSearch;
   /** Returns the inbox prefix that this client would use in the given cluster, or while the cluster is unknown. */
@@ -54,7 +54,7 @@ function natsClusterName(broker: BrokerServerInfo | undefined): string | undefin
 }
 
 /** Connects to a broker, or uses the application's connection. */
-export async function openConnection(options: AnyConnectOptions, clock: Clock): Promise<Connected> {
+export async function openConnection(options: AnyConnectOptions, clock: Clock): Promise<OpenConnection> {
   return isShared(options) ? shareConnection(options, { clock }) : connectToBroker(options, { clock });
 }
 
@@ -75,9 +75,9 @@ const SERVER_INFO_TIMEOUT_MS = 2000;
 async function connectToBroker(
   options: BrokerOptions & InboxOptions,
   { clock }: { readonly clock: Clock },
-): Promise<Connected> {
+): Promise<OpenConnection> {
   const { servers, tls, credentialsFile } = options;
-  const denials = new Denials(options.onDenied);
+  const denials = new BrokerDenials(options.onDenied);
   const { login, ...access } = brokerAccess({
     natsUrl: typeof servers === "string" ? splitAddresses(servers) : servers,
     brokerCredentials: credentialsFile,
@@ -115,18 +115,18 @@ async function connectToBroker(
           if (isCurrent()) knownBrokers.update(addresses);
         },
         onUnresponsive: () => choice.silent(connection!),
-        onBroker: (info) => (serverInfo = info),
+        onServerInfo: (info) => (serverInfo = info),
         onNotice: (notice) => {
           if (notice.kind === "permission-denied") {
             const isForHealthCheck = connection?.checks.handleDenial(notice.subject) === true;
-            if (!isForHealthCheck && isCurrent()) denials.notice(notice.subject);
+            if (!isForHealthCheck && isCurrent()) denials.handleDenial(notice.subject);
           }
           if (!isCurrent()) return;
-          if (notice.kind === "broker-error") denials.noticeError(notice.error);
-          if (notice.kind === "not-publishable") denials.noticeError(messageOf(notice.error));
+          if (notice.kind === "broker-error") denials.handleBrokerError(notice.error);
+          if (notice.kind === "not-publishable") denials.handleBrokerError(messageOf(notice.error));
           if (notice.kind !== "login-failed") return;
-          denials.whyLoginFails = `cannot log in to the broker: ${notice.reason}`;
-          warnOnce("QUORATE_LOGIN_FAILED", `The client ${denials.whyLoginFails}. It keeps trying.`);
+          denials.loginError = `cannot log in to the broker: ${notice.reason}`;
+          warnOnce("QUORATE_LOGIN_FAILED", `The client ${denials.loginError}. It keeps trying.`);
         },
       },
       { clock },
@@ -161,7 +161,7 @@ async function connectToBroker(
   const choice: BrokerChoice<DialedConnection> = new BrokerChoice(await dial(), brokers, clock);
   choice.transport.onStatus((status) => {
     if (status !== "connected") return;
-    denials.whyLoginFails = undefined;
+    denials.loginError = undefined;
     knownBrokers.update(choice.current.addresses());
   });
   return {
@@ -187,9 +187,9 @@ const HEADER_BYTES_MAX = 4096;
 function shareConnection(
   options: SharedConnectionOptions & InboxOptions,
   { clock }: { readonly clock: Clock },
-): Connected {
+): OpenConnection {
   const { connection } = options;
-  const denials = new Denials(options.onDenied);
+  const denials = new BrokerDenials(options.onDenied);
   const { options: connectionOptions } = connection as { readonly options?: { readonly inboxPrefix?: string } };
   const configuredPrefix = options.inboxPrefix ?? connectionOptions?.inboxPrefix ?? ANONYMOUS_INBOX;
   const hasOwnInbox = configuredPrefix.split(".", 1)[0] !== ANONYMOUS_INBOX;
@@ -197,7 +197,7 @@ function shareConnection(
     userInboxPrefix(cluster, hasOwnInbox ? undefined : anonymousUser(options), configuredPrefix);
   const inboxPrefix = inboxPrefixIn(options.cluster);
   const link = new ApplicationLink(
-    { inboxPrefix, onDenied: denials.notice, onError: denials.noticeError },
+    { inboxPrefix, onDenied: denials.handleDenial, onError: denials.handleBrokerError },
     { connection },
   );
   const payloadBytesMax = (connection.info?.max_payload ?? Infinity) - HEADER_BYTES_MAX;
@@ -217,7 +217,7 @@ function shareConnection(
 }
 
 /** Defaults the option `name` to the name of the application's connection. Both NATS packages keep that in `options`. */
-export function withName<Options extends { readonly name?: string | undefined }>(options: Options): Options {
+export function withDefaultName<Options extends { readonly name?: string | undefined }>(options: Options): Options {
   const { connection } = options as {
     readonly connection?: { readonly options?: { readonly name?: string } };
   };

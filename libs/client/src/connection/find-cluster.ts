@@ -3,7 +3,7 @@ import { parseClusterName, PublicSubjects, SERVICE_NAME } from "@quorate/protoco
 import { IGNORED_HEADERS } from "@quorate/transport";
 import { invalidArgument, QuorateError } from "../errors";
 import { discoverClusterNames, infoSubject } from "./clusters-heard";
-import { openConnection, type AnyConnectOptions, type Connected } from "./connect";
+import { openConnection, type AnyConnectOptions, type OpenConnection } from "./connect";
 
 /** `connect` can't tell which cluster is meant. The code is NOT_FOUND for a wrong name, and INVALID_ARGUMENT for a missing one. */
 export class UnknownClusterError extends QuorateError {
@@ -35,19 +35,19 @@ const SERVICES = [SERVICE_NAME.gateway, SERVICE_NAME.fanout];
 export async function connectToCluster(
   options: AnyConnectOptions,
   clock: Clock,
-): Promise<Connected & { readonly cluster: string }> {
+): Promise<OpenConnection & { readonly cluster: string }> {
   const { cluster, checkCluster } = options;
   const connected = await openConnection(options, clock);
   if (cluster !== undefined && checkCluster === false) return { ...connected, cluster };
   let clusterName: string;
   try {
     const search = new ClusterSearch(connected, clock);
-    clusterName = await (cluster === undefined ? search.only() : search.confirmed(cluster, options));
+    clusterName = await (cluster === undefined ? search.findOnlyCluster() : search.confirmCluster(cluster, options));
     if (
       connected.inboxPrefixForCluster(clusterName) === connected.inboxPrefix &&
       (cluster !== undefined || !search.isInboxDenied)
     ) {
-      connected.denials.collected = undefined;
+      connected.denials.deniedDuringDiscovery = undefined;
       return { ...connected, cluster: clusterName };
     }
   } catch (error) {
@@ -65,10 +65,10 @@ class ClusterSearch {
   #hasGateway = false;
 
   constructor(
-    private readonly connected: Connected,
+    private readonly connected: OpenConnection,
     private readonly clock: Clock,
   ) {
-    connected.denials.collected = this.#denied;
+    connected.denials.deniedDuringDiscovery = this.#denied;
   }
 
   /** True if the broker has refused the subscription for responses. */
@@ -78,7 +78,7 @@ class ClusterSearch {
   }
 
   /** Returns the name of the only cluster. */
-  async only(): Promise<string> {
+  async findOnlyCluster(): Promise<string> {
     const clusters = await this.#discoverWithoutName();
     if (clusters.length === 1) return clusters[0]!;
     throw new UnknownClusterError(
@@ -100,7 +100,7 @@ class ClusterSearch {
   }
 
   /** Checks a configured cluster name, and returns it. Throws if the name is wrong, or if the cluster's responses could not reach this connection. */
-  async confirmed(cluster: string, { credentials, checkCluster }: AnyConnectOptions): Promise<string> {
+  async confirmCluster(cluster: string, { credentials, checkCluster }: AnyConnectOptions): Promise<string> {
     const batchSubject = new PublicSubjects(parseClusterName(cluster)).api("kv", "batch");
     if ((await this.#mayHaveSubscriber(batchSubject)) && !this.isInboxDenied) return cluster;
     const clusters = await this.#discover(DISCOVERY_ROUNDS.named, cluster);

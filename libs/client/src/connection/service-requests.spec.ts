@@ -2,7 +2,7 @@ import { EMPTY_BYTES, seededPrng, VirtualTime } from "@quorate/base";
 import { parseClusterName, PublicSubjects } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import { QuorateClient } from "../quorate-client";
-import { Denials } from "./denials";
+import { BrokerDenials } from "./denials";
 import { ServiceRequests } from "./service-requests";
 
 function start() {
@@ -14,7 +14,7 @@ function start() {
   const instance = { subjects: [subject], state: () => "ready" as const };
   gateway.subscribe(subject, ({ reply }) => void gateway.publish(reply!, EMPTY_BYTES), { instance });
   const requests = new ServiceRequests(
-    { transport, inboxPrefix: "_INBOX", denials: new Denials(undefined) },
+    { transport, inboxPrefix: "_INBOX", denials: new BrokerDenials(undefined) },
     subjects,
     time,
   );

@@ -9,7 +9,7 @@ import {
 } from "@quorate/transport";
 import { SUBSCRIPTION_REFUSED, type Requests } from "../calls/transport-failure";
 import { warnOnce } from "../warnings";
-import type { Connected } from "./connect";
+import type { OpenConnection } from "./connect";
 
 /** How long a request is buffered while no gateway responds. The call is then told that it was not sent, and retries. So if it times out, its outcome is definite. */
 const BUFFER_MS = 1000;
@@ -29,18 +29,18 @@ export class ServiceRequests implements Requests {
   #isImportedAsService = false;
 
   constructor(
-    private readonly connected: Pick<Connected, "transport" | "inboxPrefix" | "denials">,
+    private readonly connected: Pick<OpenConnection, "transport" | "inboxPrefix" | "denials">,
     private readonly subjects: PublicSubjects,
     clock: Clock,
   ) {
     const { transport, denials } = connected;
-    const options = { queueTimeoutMs: BUFFER_MS, queueTimeoutResult: this.#bufferTimeoutResult, probed: this.#onProbeResponse };
+    const options = { queueTimeoutMs: BUFFER_MS, queueTimeoutResult: this.#bufferTimeoutResult, onProbeResult: this.#onProbeResponse };
     this.#instances = new InstanceChoice(options, transport, clock);
-    this.#requests = denials.guard(this.#instances);
+    this.#requests = denials.wrap(this.#instances);
     transport.onStatus((status) => {
       if (status === "connected") denials.brokerError = undefined;
     });
-    denials.takenByProbe = (subject) => this.#instances.handleDenial(subject);
+    denials.handleProbeDenial = (subject) => this.#instances.handleDenial(subject);
   }
 
   /** Probes for a gateway, and emits a process warning if none responds. */
@@ -67,7 +67,7 @@ export class ServiceRequests implements Requests {
   }
 
   request(...[subject, payload, options, callback]: Parameters<Transport["request"]>): void {
-    const reason = this.connected.denials.whyLoginFails;
+    const reason = this.connected.denials.loginError;
     if (reason === undefined)
       this.#requests.request(subject, payload, options, (result) => callback(this.#withBrokerError(result)));
     else queueMicrotask(() => callback({ kind: "not-sent", reason }));

@@ -3,7 +3,7 @@ import type { Bytes } from "../values/bytes";
 import { exactly } from "../values/key-range";
 import type { WatchEvent } from "../watch/watch";
 import type {
-  PastEvents,
+  PastEventsReader,
   PastEventsDependencies,
   PastEventsOptions,
   PastEventsReceiver,
@@ -43,7 +43,7 @@ export interface KeyHistory {
 /** The client's functions that history queries use. */
 export interface HistorySource extends Pick<PastEventsDependencies, "range"> {
   /** Starts to read events. */
-  readonly read: (options: PastEventsOptions, receiver: PastEventsReceiver) => PastEvents;
+  readonly read: (options: PastEventsOptions, receiver: PastEventsReceiver) => PastEventsReader;
 }
 
 const DEFAULT_LIMIT = 1000;

@@ -2,13 +2,13 @@ import type { Timer } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { WatcherNumber, WatchItem } from "@quorate/watch";
 import type { WatchStream } from "../calls/client-transport";
-import { clientClosed, QuorateError } from "../errors";
+import { clientClosedError, QuorateError } from "../errors";
 import type { KeyRange } from "../values/key-range";
 import type { CallOptions } from "../calls/pending-call";
 import type { RangeOptions } from "../kv/requests";
 import type { RangeResult } from "../values/results";
 import { newWatchConnection, type WatchPorts } from "../watch/new-watch-connection";
-import { watchEvent, type WatchEvent, type WatchOptions } from "../watch/watch";
+import { decodeWatchEvent, type WatchEvent, type WatchOptions } from "../watch/watch";
 
 export interface PastEventsOptions extends Pick<WatchOptions, "previous" | "without" | "signal"> {
   readonly range: KeyRange;
@@ -44,7 +44,7 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 const PROGRESS_INTERVAL_MS = 100;
 
 /** Reads the uncompacted events of a range. etcd's API has no request for that, so this class watches the range from the oldest available revision up to the current one. */
-export class PastEvents implements AsyncDisposable {
+export class PastEventsReader implements AsyncDisposable {
   /** Resolves after the last event, with the store's revision when the read began, or a later one up to which history was compacted. */
   readonly revision: Promise<number>;
   readonly #done = Promise.withResolvers<number>();
@@ -86,7 +86,7 @@ export class PastEvents implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    this.#fail(clientClosed());
+    this.#fail(clientClosedError());
     return Promise.resolve();
   }
 
@@ -124,7 +124,7 @@ export class PastEvents implements AsyncDisposable {
     if (this.isEnded) return;
     if (item.kind === "events") {
       for (const bytes of item.events) {
-        const event = watchEvent(bytes, this.dependencies.keys);
+        const event = decodeWatchEvent(bytes, this.dependencies.keys);
         if (event.revision <= this.#lastRevision) this.receiver.event(event);
       }
       if (item.next > this.#lastRevision) this.#finish();

@@ -43,7 +43,7 @@ export class InformerCache<T> {
   }
 
   /** Called after a restore. Until the next `replace`, a key with the same revision may have another value. */
-  distrust(): void {
+  markRestored(): void {
     this.#canCompareRevisions = false;
   }
 

@@ -1,5 +1,5 @@
 import { toJsonValue } from "../json";
-import { KEY_TEXT, showTexts, type KeyValue } from "../values/key-value";
+import { KEY_TEXT_GETTER, inspectWithGetters, type KeyValue } from "../values/key-value";
 
 /** The fields of a key-value except its value. */
 class EntryHead {
@@ -17,7 +17,7 @@ class EntryHead {
     this.modRevision = keyValue.modRevision;
     this.version = keyValue.version;
     this.lease = keyValue.lease;
-    Object.defineProperty(this, "keyText", KEY_TEXT);
+    Object.defineProperty(this, "keyText", KEY_TEXT_GETTER);
   }
 
   /** For `JSON.stringify`. */
@@ -26,7 +26,7 @@ class EntryHead {
   }
 }
 
-showTexts(EntryHead.prototype);
+inspectWithGetters(EntryHead.prototype);
 
 /** A key with its decoded value. */
 export class InformerEntry<T> extends EntryHead {

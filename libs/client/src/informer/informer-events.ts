@@ -1,5 +1,5 @@
 import { binaryString, Deque } from "@quorate/base";
-import { handleEach } from "../calls/traces";
+import { forEachInTrace } from "../calls/traces";
 import { toInformerEvents, type Change, type InformerEvent } from "./informer-event";
 import { EventReader } from "../calls/event-reader";
 
@@ -39,7 +39,7 @@ export class InformerEvents<T>
   /** Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the events end. If the handler throws, they end. */
   forEach(handler: (event: InformerEvent<T>) => unknown): Promise<void>;
   forEach(handler: (event: InformerEvent<T>) => unknown, extra?: unknown): Promise<void> {
-    return handleEach(this, handler, extra);
+    return forEachInTrace(this, handler, extra);
   }
 
   /** Ends the events. `for await` calls it when the loop exits. */

@@ -119,7 +119,7 @@ describe("Informer with writes, compactions, lost messages and lost fan-outs", (
       await bench.settled(informer.waitFor(bench.store.revision));
       expect(shown(informer)).toEqual(expected(bench, bench.store.revision));
       lists += bench.store.ranges.filter(({ revision }) => revision === 0).length;
-      compactedLists += bench.store.refused;
+      compactedLists += bench.store.compactedRequests;
       await informer.close();
       await bench.settled(listening);
       await bench.settled(listeningSlowly);

@@ -20,7 +20,7 @@ describe("Informer", () => {
     bench.store.put("/b", "3");
     bench.store.delete("/a");
     bench.store.put("other", "y");
-    expect(await bench.nextOnes(events, 4)).toEqual(["+/a=1@2", "~/a=1>2@4", "+/b=3@5", "-/a=2@6"]);
+    expect(await bench.nextEvents(events, 4)).toEqual(["+/a=1@2", "~/a=1>2@4", "+/b=3@5", "-/a=2@6"]);
     expect(contentOf(informer)).toEqual({ "/b": "3" });
     expect(informer.revision).toBe(6);
   });
@@ -40,7 +40,7 @@ describe("Informer", () => {
       { revision: 6, limit: 2 },
       { revision: 6, limit: 2 },
     ]);
-    expect(await bench.nextOnes(events, 8)).toEqual([
+    expect(await bench.nextEvents(events, 8)).toEqual([
       ...["+/0=old@2", "+/1=old@3", "+/2=old@4", "+/3=old@5", "+/4=old@6"],
       ...["~/1=old>new@7", "~/2=old>new@8", "~/3=old>new@9"],
     ]);
@@ -60,7 +60,7 @@ describe("Informer", () => {
     const events = informer.events();
     await bench.settled(informer.synced);
     expect(bench.store.ranges.map(({ revision }) => revision)).toEqual([0, 6, 0, 7, 0, 8, 8]);
-    expect((await bench.nextOnes(events, 6)).at(0)).toBe("+/0=2@8");
+    expect((await bench.nextEvents(events, 6)).at(0)).toBe("+/0=2@8");
     await bench.settled(informer.waitFor(bench.store.revision));
     expect(informer.get("/0")?.value).toBe(`${compactions}`);
   });
@@ -82,7 +82,7 @@ describe("Informer", () => {
     for (const key of ["/again", "/changed", "/gone", "/same"]) bench.store.put(key, "1");
     await using informer = bench.informer();
     const events = informer.events();
-    await bench.nextOnes(events, 4);
+    await bench.nextEvents(events, 4);
     bench.store.forget(first);
     bench.network.crash("fanout1");
     bench.store.delete("/again"); // revision 6
@@ -94,7 +94,7 @@ describe("Informer", () => {
     bench.store.compact();
     bench.store.fanout(2);
     bench.store.put("/after", "3");
-    const received = await bench.nextOnes(events, 5);
+    const received = await bench.nextEvents(events, 5);
     expect(received).toEqual([
       "-/gone=1@12",
       "+/after=3@12",
@@ -119,7 +119,7 @@ describe("Informer", () => {
     bench.store.delete("/a");
     bench.store.put("/a", "2");
     bench.store.fanout(2);
-    expect(await bench.nextOnes(events, 2)).toEqual(["-/a=1@3", "+/a=2@4"]);
+    expect(await bench.nextEvents(events, 2)).toEqual(["-/a=1@3", "+/a=2@4"]);
     expect(bench.store.ranges).toHaveLength(1);
   });
 
@@ -226,12 +226,12 @@ describe("Informer with an invalid value", () => {
     await using informer = bench.informer();
     const events = informer.events();
     bench.store.put("/c", "?");
-    expect(await bench.nextOnes(events, 3)).toEqual(["+/a=1@2", "!/b=@3", "!/c=@4"]);
+    expect(await bench.nextEvents(events, 3)).toEqual(["+/a=1@2", "!/b=@3", "!/c=@4"]);
     bench.store.put("/a", "?");
     bench.store.put("/b", "2");
     bench.store.delete("/c");
     bench.store.put("/d", "4");
-    expect(await bench.nextOnes(events, 4)).toEqual(["!/a=1@5", "+/b=2@6", "-/c=@7", "+/d=4@8"]);
+    expect(await bench.nextEvents(events, 4)).toEqual(["!/a=1@5", "+/b=2@6", "-/c=@7", "+/d=4@8"]);
     expect(contentOf(informer)).toEqual({ "/b": "2", "/d": "4" });
     expect(informer.get("/a")).toBeUndefined();
     expect(informer.look("/a")).toMatchObject({ isValid: false, modRevision: 5 });
@@ -253,8 +253,8 @@ describe("Informer.events", () => {
     await bench.settled(informer.waitFor(3));
     const late = informer.events();
     bench.store.put("/b", "3");
-    expect(await bench.nextOnes(early, 3)).toEqual(["+/a=1@2", "~/a=1>2@3", "+/b=3@4"]);
-    expect(await bench.nextOnes(late, 2)).toEqual(["+/a=2@3", "+/b=3@4"]);
+    expect(await bench.nextEvents(early, 3)).toEqual(["+/a=1@2", "~/a=1>2@3", "+/b=3@4"]);
+    expect(await bench.nextEvents(late, 2)).toEqual(["+/a=2@3", "+/b=3@4"]);
   });
 
   it("joins the changes of a key for a slow listener, without delaying others", async () => {
@@ -271,7 +271,7 @@ describe("Informer.events", () => {
     bench.store.put("/a", "again"); // 106
     await bench.settled(informer.waitFor(bench.store.revision));
     expect(contentOf(informer)).toEqual({ "/a": "again", "/c": "1" });
-    expect(await bench.nextOnes(events, 5)).toEqual([
+    expect(await bench.nextEvents(events, 5)).toEqual([
       ...["+/a=0@2", "~/a=0>1@3"], // one by one
       ...["-/a=1@105", "+/a=again@106", "+/c=1@104"], // joined
     ]);
@@ -297,7 +297,7 @@ describe("Informer.events", () => {
     expect(await bench.settled(last)).toEqual({ done: true, value: undefined });
     expect(informer.isEnded).toBe(true);
     expect(informer.get("/a")?.value).toBe("1");
-    expect(await bench.nextOnes(informer.events(), 2)).toEqual(["+/a=1@2", "end"]);
+    expect(await bench.nextEvents(informer.events(), 2)).toEqual(["+/a=1@2", "end"]);
     await expect(bench.informer().synced).rejects.toThrow("closed");
   });
 
@@ -316,7 +316,7 @@ describe("Informer.events", () => {
     await expect(bench.settled(small.synced)).rejects.toBeInstanceOf(InformerFullError);
     const informer = bench.informer({ keysMax: 2 });
     const events = informer.events();
-    await bench.nextOnes(events, 2);
+    await bench.nextEvents(events, 2);
     bench.store.put("/c", "1");
     expect(await bench.next(events)).toBe("+/c=1@4");
     await expect(bench.next(events)).rejects.toBeInstanceOf(InformerFullError);

@@ -10,7 +10,7 @@ import { rangePages, type RangeCall } from "../kv/range-pages";
 import { requireWholeNumber } from "../values/whole-number";
 import { withDeadline } from "../calls/abort";
 import { newWatchConnection, NO_STREAM, type WatchPorts } from "../watch/new-watch-connection";
-import { watchEvent } from "../watch/watch";
+import { decodeWatchEvent } from "../watch/watch";
 import { InformerCache, type Decode } from "./informer-cache";
 import type { AnyEntry, InformerEntry, InvalidEntry } from "./informer-entry";
 import type { Change } from "./informer-event";
@@ -21,12 +21,12 @@ import { JsonError } from "../json";
 import { READ_ADVICE } from "../kv/requests";
 import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
 import {
-  AMOUNT,
+  POSITIVE_INTEGER,
   callback,
   CallDeclaration,
   required,
   SIGNAL,
-  withoutOptions,
+  rejectOptions,
   type OptionsOf,
 } from "../calls/options";
 
@@ -38,11 +38,11 @@ const DECODE_OPTION = {
 export const INFORMER_OPTIONS = {
   decode: required(DECODE_OPTION),
   /** The page size for reading the range, in keys. Default: 500. It is halved after a timeout, down to 16. */
-  pageKeys: AMOUNT,
+  pageKeys: POSITIVE_INTEGER,
   /** The most keys to cache. More end the informer with {@link InformerFullError}. Default: 1,000,000. */
-  keysMax: AMOUNT,
+  keysMax: POSITIVE_INTEGER,
   /** The most changes that are buffered individually for a listener. Beyond that, changes of the same key are coalesced. Default: 10,000. */
-  pendingMax: AMOUNT,
+  pendingMax: POSITIVE_INTEGER,
   /** Ends the informer as `close` does. */
   signal: SIGNAL,
 };
@@ -51,7 +51,7 @@ export type InformerOptions<T> = {
   readonly decode: Decode<T>;
 } & Omit<OptionsOf<typeof INFORMER_OPTIONS>, "decode">;
 const INFORMER_CALL = new CallDeclaration("informer", INFORMER_OPTIONS, READ_ADVICE);
-const checkEventsOptions = withoutOptions("informer.events", { signal: "Give it to informer." });
+const checkEventsOptions = rejectOptions("informer.events", { signal: "Give it to informer." });
 const WAIT_FOR_CALL = new CallDeclaration("waitFor", WAIT_OPTIONS);
 
 /** The range holds more keys than the informer may cache. */
@@ -238,7 +238,7 @@ export class Informer<T> implements AsyncDisposable {
       restored: () => {
         this.#restores += 1;
         this.#revision = 0;
-        this.#cache.distrust();
+        this.#cache.markRestored();
         this.#connection = this.#connect();
         this.#relist();
       },
@@ -315,7 +315,7 @@ export class Informer<T> implements AsyncDisposable {
   }
 
   #apply(bytes: Uint8Array): Change<T> {
-    const { type, keyValue, revision } = watchEvent(bytes, this.dependencies.keys);
+    const { type, keyValue, revision } = decodeWatchEvent(bytes, this.dependencies.keys);
     const change = type === "put" ? this.#cache.put(keyValue) : this.#cache.delete(keyValue.key, revision);
     const traceparent = this.#traces?.get(revision);
     return traceparent === undefined ? change : { ...change, traceparent };
@@ -328,7 +328,7 @@ export class Informer<T> implements AsyncDisposable {
   #advanceRevision(revision: number): void {
     if (revision <= this.#revision) return;
     this.#revision = revision;
-    this.#waiters.reached(revision);
+    this.#waiters.resolveUpTo(revision);
   }
 
   /** Requests progress periodically while a caller waits, because a fan-out that is down or lagging doesn't respond. */
@@ -350,7 +350,7 @@ export class Informer<T> implements AsyncDisposable {
     this.#progressTimer?.cancel();
     this.options?.signal?.removeEventListener?.("abort", this.#abort);
     this.#synced.reject(reason);
-    this.#waiters.reject(reason);
+    this.#waiters.rejectAll(reason);
     for (const listener of [...this.#listeners]) listener.finish(failure);
     this.dependencies.ended(this);
   }

@@ -4,7 +4,7 @@ import { OutageWarning } from "../calls/outage-warning";
 import { retryDelayMs } from "../policy/retries";
 import { delay } from "../calls/repeat";
 
-export interface RetryOptions {
+export interface ListRetryOptions {
   /** The page size of the first attempt. It is halved after a timeout. */
   readonly pageKeys: number;
   readonly clock: Clock;
@@ -30,7 +30,7 @@ const NON_RETRYABLE_CODES: ReadonlySet<QuorateErrorCode> = new Set<QuorateErrorC
  */
 export async function listWithRetries(
   list: (pageKeys: number) => Promise<void>,
-  { clock, signal, ...options }: RetryOptions,
+  { clock, signal, ...options }: ListRetryOptions,
 ): Promise<void> {
   let { pageKeys } = options;
   const outage = new OutageWarning("An informer", clock);

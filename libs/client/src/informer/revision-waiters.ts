@@ -32,11 +32,11 @@ export class RevisionWaiters {
     });
   }
 
-  reached(revision: number): void {
+  resolveUpTo(revision: number): void {
     for (const waiter of [...this.#waiters]) if (waiter.revision <= revision) waiter.resolve();
   }
 
-  reject(error: unknown): void {
+  rejectAll(error: unknown): void {
     for (const waiter of [...this.#waiters]) waiter.reject(error);
   }
 }

@@ -5,7 +5,7 @@ import { KeyConflictError } from "../errors";
 import type { CallOptions } from "../calls/pending-call";
 import { ORDERED_WRITE, type OrderOptions } from "../calls/write-order";
 import type { DeleteResult, OperationResult, PutResult, TransactionResult } from "../values/results";
-import { refuseLeaseBesideTtl, type ExpiringLeases, type TimeToLiveOptions } from "./expiring-leases";
+import { rejectLeaseWithTtl, type ExpiringLeases, type TimeToLiveOptions } from "./expiring-leases";
 import { checkGuard, GuardError } from "./guard";
 import type { PutOptions } from "./requests";
 import { compare, operation, type Condition, type Operation, type TransactionBuilder } from "./transaction";
@@ -54,7 +54,7 @@ export async function putIf(
   { client, expiring }: { readonly client: Client; readonly expiring: Pick<ExpiringLeases, "write"> },
 ): Promise<PutResult> {
   const { ttlSeconds, keepTtl, lease, previous, ignoreValue, ignoreLease, ...callOptions } = options;
-  if (ttlSeconds !== undefined) refuseLeaseBesideTtl(lease);
+  if (ttlSeconds !== undefined) rejectLeaseWithTtl(lease);
   const key = copyIfBytes(conditions.key);
   const value = copyIfBytes(givenValue);
   const put = (leaseOptions: PutOptions, hasLease: boolean | undefined, call: CallOptions = callOptions) => {

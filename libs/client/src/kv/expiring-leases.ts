@@ -24,7 +24,7 @@ type LeaseOption = { readonly lease?: bigint | undefined };
 type WriteOptions = { readonly ttlSeconds: number } & LeaseOption & CallOptions;
 
 /** @throws {QuorateError} INVALID_ARGUMENT: a key with a TTL is to have a lease too. */
-export function refuseLeaseBesideTtl(lease: bigint | undefined): void {
+export function rejectLeaseWithTtl(lease: bigint | undefined): void {
   // A key-value without a lease has the lease 0.
   if ((lease ?? 0n) !== 0n) throw invalidArgument("Give either lease or ttlSeconds, not both");
 }
@@ -38,7 +38,7 @@ export function keepsTtl({ keepTtl, ttlSeconds, lease }: TimeToLiveOptions & Lea
 const SHARED_LEASE_ID_PREFIX = 0x5154_544cn;
 
 /** @throws {QuorateError} INVALID_ARGUMENT: the call would also change when other keys with the same TTL expire. */
-export function refuseSharedLease(id: bigint, verb: "renew" | "revoke"): void {
+export function rejectSharedLease(id: bigint, verb: "renew" | "revoke"): void {
   if (id >> 32n !== SHARED_LEASE_ID_PREFIX) return;
   const advice = verb === "renew" ? "Write the key again, as touch(key, ttlSeconds) does" : "Delete the key";
   throw invalidArgument(
@@ -57,7 +57,7 @@ interface SharedLease {
   readonly id: Promise<bigint>;
   /** The latest time at which a key can be attached to this lease and still live for its whole TTL. */
   readonly joinUntil: number;
-  keys: number;
+  keyCount: number;
 }
 
 /** The most keys per shared lease. The cluster deletes all keys of a lease at once, so there must not be too many. */
@@ -90,7 +90,7 @@ export class ExpiringLeases {
     { ttlSeconds, lease, ...options }: WriteOptions,
     write: (options: { readonly lease: bigint } & CallOptions) => Promise<T>,
   ): Promise<T> {
-    refuseLeaseBesideTtl(lease);
+    rejectLeaseWithTtl(lease);
     const { timeoutMs = this.timeoutMs, signal } = options;
     return withDeadline({ timeoutMs, signal }, { clock: this.clock }, async (deadlineSignal) => {
       const attempt = async (): Promise<T> => {
@@ -117,8 +117,8 @@ export class ExpiringLeases {
   leaseFor(seconds: number): Promise<bigint> {
     const ttlSeconds = Math.ceil(seconds);
     const current = this.#current.get(ttlSeconds);
-    if (current !== undefined && this.clock.now() <= current.joinUntil && current.keys < LEASE_KEYS_MAX) {
-      current.keys += 1;
+    if (current !== undefined && this.clock.now() <= current.joinUntil && current.keyCount < LEASE_KEYS_MAX) {
+      current.keyCount += 1;
       return current.id;
     }
     const joinSeconds = Math.min(JOIN_SECONDS_MAX, Math.ceil(ttlSeconds / 10));
@@ -134,7 +134,7 @@ export class ExpiringLeases {
         });
       },
     );
-    this.#current.set(ttlSeconds, { id, joinUntil: this.clock.now() + joinSeconds * 1000, keys: 1 });
+    this.#current.set(ttlSeconds, { id, joinUntil: this.clock.now() + joinSeconds * 1000, keyCount: 1 });
     return id;
   }
 

@@ -2,19 +2,19 @@ import { successorOf } from "@quorate/base";
 import type { Bytes } from "../values/bytes";
 import { QuotaError } from "../calls/quota-error";
 import { QuorateError } from "../errors";
-import { prefix, toKeyRange, notOneKey, type KeyRange } from "../values/key-range";
+import { prefix, toKeyRange, looksLikePrefixError, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { CallOptions } from "../calls/pending-call";
 import { READ_ADVICE, type RangeOptions } from "./requests";
 import type { RangeResult } from "../values/results";
-import { adviceFor, AMOUNT, BOOLEAN, REVISION, type OptionsOf } from "../calls/options";
+import { adviceFor, POSITIVE_INTEGER, BOOLEAN, REVISION, type OptionsOf } from "../calls/options";
 
 export const LIST_OPTIONS = {
   /** Reads the state at this revision. Default: the current one, the same for all pages. */
   revision: REVISION,
   keysOnly: BOOLEAN,
   /** The most keys of a page. Default: as many as fill about 1 MiB, up to 1000. */
-  pageKeys: AMOUNT,
+  pageKeys: POSITIVE_INTEGER,
 };
 export type ListOptions = OptionsOf<typeof LIST_OPTIONS>;
 
@@ -69,7 +69,7 @@ export async function* rangePages(
  *
  * @throws {QuorateError} INVALID_ARGUMENT: it is the prefix of some keys.
  */
-export async function refuseIfPrefix(
+export async function rejectIfPrefix(
   key: string,
   { revision, timeoutMs, signal }: ListOptions & CallOptions,
   call: RangeCall,
@@ -77,7 +77,7 @@ export async function refuseIfPrefix(
   const options = { revision, timeoutMs, signal, limit: 1, keysOnly: true };
   // The user may be allowed to read only the one key.
   const result = await call(prefix(key), options).catch(() => undefined);
-  if (result !== undefined && result.count > 0) throw notOneKey(key);
+  if (result !== undefined && result.count > 0) throw looksLikePrefixError(key);
 }
 
 /** Returns how many keys of this average size fill a page. */

@@ -1,5 +1,5 @@
 import { etcdserverpb, wireId } from "@quorate/protocol";
-import { toBytes, described, copyIfBytes, type Bytes } from "../values/bytes";
+import { toBytes, describeValue, copyIfBytes, type Bytes } from "../values/bytes";
 import { invalidArgument } from "../errors";
 import { exactly, type KeyRange } from "../values/key-range";
 import {
@@ -16,7 +16,7 @@ import {
   type PutOptions,
   type RangeOptions,
 } from "./requests";
-import { givenId, requireWholeNumber } from "../values/whole-number";
+import { requireId, requireWholeNumber } from "../values/whole-number";
 import { CallDeclaration } from "../calls/options";
 import type { WrittenKeys } from "../calls/write-order";
 
@@ -80,20 +80,20 @@ export const compare = {
   value: (keys: Bytes | KeyRange, operator: CompareOperator, value: Bytes): Condition =>
     condition(keys, operator, { target: CompareTarget.VALUE, value: toBytes(copyIfBytes(value)) }),
   lease: (keys: Bytes | KeyRange, operator: CompareOperator, lease: bigint): Condition =>
-    condition(keys, operator, { target: CompareTarget.LEASE, lease: wireId(givenId(lease)) }),
+    condition(keys, operator, { target: CompareTarget.LEASE, lease: wireId(requireId(lease)) }),
   exists: (key: Bytes): Condition => compare.createRevision(asKey(key), ">", 0),
   missing: (key: Bytes): Condition => compare.createRevision(asKey(key), "=", 0),
 } as const;
 
 /** Hints for wrong options of a call that is only a part of a transaction, or has conditions of its own. */
-export const PART_ADVICE = { ...WRITE_ADVICE, guard: "Give the guard to transact, or to txn().if." };
+export const TXN_PART_ADVICE = { ...WRITE_ADVICE, guard: "Give the guard to transact, or to txn().if." };
 const PUT = new CallDeclaration("operation.put", PUT_OPTIONS, {
-  ...PART_ADVICE,
+  ...TXN_PART_ADVICE,
   ttlSeconds: "Give a lease, or use transact.",
   keepTtl: "Give ignoreLease, or use transact.",
 });
 const RANGE = new CallDeclaration("operation.range", RANGE_OPTIONS, READ_ADVICE);
-const DELETE = new CallDeclaration("operation.delete", DELETE_OPTIONS, PART_ADVICE);
+const DELETE = new CallDeclaration("operation.delete", DELETE_OPTIONS, TXN_PART_ADVICE);
 
 /**
  * Makes operations: `operation.put("key", "value")`. A string as a range means exactly this key.
@@ -192,11 +192,11 @@ export function checkPlan({ conditions, then, otherwise }: TransactionPlan): voi
     throw invalidArgument("A transaction needs the lists conditions, then and otherwise, which may be empty");
   for (const candidate of conditions) {
     if (candidate?.message === undefined || "writes" in candidate)
-      throw invalidArgument(`Cannot use ${described(candidate)} as a condition: make it with compare`);
+      throw invalidArgument(`Cannot use ${describeValue(candidate)} as a condition: make it with compare`);
   }
   for (const candidate of [...then, ...otherwise]) {
     if (candidate?.message === undefined || !("writes" in candidate))
-      throw invalidArgument(`Cannot use ${described(candidate)} as an operation: make it with operation`);
+      throw invalidArgument(`Cannot use ${describeValue(candidate)} as an operation: make it with operation`);
   }
 }
 
@@ -216,7 +216,7 @@ function condition(
 }
 
 /** Returns whether the transaction may change something. If not, it is safe to repeat. */
-export function writes(plan: TransactionPlan): boolean {
+export function hasWrites(plan: TransactionPlan): boolean {
   return [...plan.then, ...plan.otherwise].some((step) => step.writes);
 }
 

@@ -5,16 +5,16 @@ import type { Headers } from "@quorate/transport";
 import type { ClientTransport } from "../calls/client-transport";
 import { QuorateError, invalidArgument } from "../errors";
 import { PendingCall } from "../calls/pending-call";
-import { attempt } from "../calls/transport-failure";
+import { sendAttempt } from "../calls/transport-failure";
 import {
-  ANONYMOUS,
+  ANONYMOUS_SESSION,
   requestHeaders,
   createLoginSession,
   type LoginSession,
   type RequestLogin,
 } from "../calls/login-session";
 import { isRefusal } from "../calls/refusals";
-import { described } from "../values/bytes";
+import { describeValue } from "../values/bytes";
 
 /** A user name and password for the cluster, or a token that `authenticate` has returned or that you have signed yourself. */
 export type Credentials =
@@ -59,7 +59,7 @@ function checkCredentials(value: unknown): asserts value is Credentials {
   const isToken = typeof token === "string" && TOKEN_PATTERN.test(token);
   if (isUser !== isToken) return;
   throw invalidArgument(
-    `The option credentials must be { user, password } or { token }, or a function that returns one of them, not ${described(value)}`,
+    `The option credentials must be { user, password } or { token }, or a function that returns one of them, not ${describeValue(value)}`,
   );
 }
 
@@ -82,7 +82,7 @@ export interface LoginOptions {
 
 /** Logs in when the first request needs it, and again when a token is refused. Requests that wait at the same time share a login. */
 export class Login implements RequestLogin {
-  #session = ANONYMOUS;
+  #session = ANONYMOUS_SESSION;
   #isReady = false;
   #hasWorked = false;
   #pendingLogin: Promise<void> | undefined;
@@ -97,7 +97,7 @@ export class Login implements RequestLogin {
 
   get session(): LoginSession {
     // Withhold the token if the connection has moved to a broker where others could read it.
-    return this.secrecy?.() === undefined ? this.#session : ANONYMOUS;
+    return this.secrecy?.() === undefined ? this.#session : ANONYMOUS_SESSION;
   }
 
   /** The user of the newest token. `undefined`: there is none, or it has an unknown form. */
@@ -172,7 +172,7 @@ export class Login implements RequestLogin {
     const { subject, timeoutMs, named, traceparent } = this.options;
     const payload = AuthenticateRequest.encode({ name, password }).finish();
     const headers = requestHeaders(
-      healthIsEnough === true ? createLoginSession(HEALTH_IS_ENOUGH) : ANONYMOUS,
+      healthIsEnough === true ? createLoginSession(HEALTH_IS_ENOUGH) : ANONYMOUS_SESSION,
       named,
       traceparent?.(),
     );
@@ -188,7 +188,7 @@ export class Login implements RequestLogin {
         clock: this.clock,
         transmit: (pending) => {
           const message = { subject, payload, timeoutMs: pending.remainingMs, headers };
-          attempt(this.transport, message, (result) => pending.settle(result));
+          sendAttempt(this.transport, message, (result) => pending.settle(result));
         },
         finished: () => undefined,
       },

@@ -6,7 +6,7 @@
  * The function of a transaction may take any time, and may wait for another transaction. So permits are reclaimed while their holders leave the concurrency limiters (`Lane`) idle. That doesn't apply to the adds of a queue: they wait only for the cluster, and many share one call.
  */
 import type { Clock, Timer } from "@quorate/base";
-import { cancelled, QuorateError, timedOutUnsent } from "../errors";
+import { cancelledError, QuorateError, unsentTimeoutError } from "../errors";
 import type { Lane } from "./lane";
 
 /** An internal option that passes `transact` an admission permit that its caller has already acquired. It is a symbol, so that applications can't set it. */
@@ -54,7 +54,7 @@ export class Admission {
    */
   enter({ timeoutMs, signal, keepsPlace = false }: AdmissionRequest): Disposable | Promise<Disposable> {
     if (this.#waiters.size === 0 && this.#tryFreePermit()) return this.#acquirePermit(keepsPlace);
-    if (signal?.aborted === true) throw cancelled(signal);
+    if (signal?.aborted === true) throw cancelledError(signal);
     if (this.#waiters.size >= this.waitersMax) {
       const message = `too many calls at once: ${this.#waiters.size} transactions have not begun yet`;
       throw new QuorateError("RESOURCE_EXHAUSTED", message, "definite");
@@ -67,11 +67,11 @@ export class Admission {
       };
       const abort = (): void => {
         stopWaiting();
-        reject(cancelled(signal!));
+        reject(cancelledError(signal!));
       };
       const expire = (): void => {
         stopWaiting();
-        reject(timedOutUnsent(`context deadline exceeded: ${BEHIND_OTHERS}`));
+        reject(unsentTimeoutError(`context deadline exceeded: ${QUEUED_BEHIND_OTHER_CALLS}`));
       };
       const timer = this.clock.setTimer(timeoutMs, expire);
       const admit = (): void => {
@@ -141,5 +141,5 @@ export class Admission {
 }
 
 /** The end of the timeout message of a call that was never sent. */
-export const BEHIND_OTHERS =
+export const QUEUED_BEHIND_OTHER_CALLS =
   "it waited behind other calls of this client, which the cluster has not answered";

@@ -61,7 +61,7 @@ interface Search<Connection> {
   readonly candidates: Map<string, Candidate<Connection>>;
   readonly failures: Map<string, { readonly count: number; readonly retryAt: number }>;
   /** The connections with a health check in flight. */
-  readonly checked: Set<Connection>;
+  readonly checksInFlight: Set<Connection>;
   readonly timers: Set<Timer>;
 }
 
@@ -158,7 +158,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
       isUnresponsive: false,
       candidates: new Map(),
       failures: new Map(),
-      checked: new Set(),
+      checksInFlight: new Set(),
       timers: new Set(),
     });
     this.#setSearchTimer(search, 0, () => this.#tick(search));
@@ -259,10 +259,10 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   }
 
   #checkOnce(search: Search<Connection>, connection: Connection, onHealthy: () => void): void {
-    if (search.checked.has(connection) || this.health === undefined) return;
-    search.checked.add(connection);
+    if (search.checksInFlight.has(connection) || this.health === undefined) return;
+    search.checksInFlight.add(connection);
     this.health.check(connection, { timeoutMs: HEALTH_CHECK_TIMEOUT_MS, waitsForLeader: true }, (isServing) => {
-      search.checked.delete(connection);
+      search.checksInFlight.delete(connection);
       if (isServing && search === this.#search) onHealthy();
     });
   }

@@ -94,7 +94,7 @@ export class CallPolicy {
   readonly watchUnserved = (): void => this.choice?.doubt();
 
   /** Removes all limits, so that queued calls are sent. Called when the client is being closed. */
-  open(): void {
+  removeLimits(): void {
     this.admission.open();
     for (const limiter of Object.values(this.#limiters)) limiter.open();
   }

@@ -6,7 +6,7 @@
  * The limiter also tells a lost call from a slow one, as TCP does: a call is lost if a later one has received its response. Without such evidence only one call a second is abandoned or sent beyond the limit, as a probe whose response is the evidence for the others. So a cluster that stalls gets hardly any more requests.
  */
 import { Deque, type Clock, type Timer } from "@quorate/base";
-import { LOST_MS } from "./retries";
+import { LOST_AFTER_MS_MIN } from "./retries";
 
 /** The part of a call that the concurrency limiter uses. */
 export interface LaneCall {
@@ -29,7 +29,7 @@ export interface LaneEntry {
 export type AttemptEnd = "answered" | "overloaded" | "aborted" | "no-leader" | "stale" | "other";
 
 interface InFlightCall {
-  readonly number: number;
+  readonly sequence: number;
   readonly sentAt: number;
   readonly bytes: number;
   readonly isStep: boolean;
@@ -122,7 +122,7 @@ export class Lane {
     if (flight === undefined) return;
     const isLate = end === "overloaded" || (end === "aborted" && this.clock.now() - flight.sentAt > SLOW_MS);
     if (end === "answered" || isLate) this.#adjustLimit(call, flight, isLate);
-    if (end === "answered") this.#highestRespondedSequence = Math.max(this.#highestRespondedSequence, flight.number);
+    if (end === "answered") this.#highestRespondedSequence = Math.max(this.#highestRespondedSequence, flight.sequence);
     if (end === "answered" || end === "stale" || end === "no-leader") this.#isPaused = end === "no-leader";
     this.#forget(call, flight);
     this.#sendWaiting();
@@ -135,7 +135,7 @@ export class Lane {
     const now = this.clock.now();
     if (now - flight.sentAt < Math.max(lostAfterMs, Math.min(3 * this.latencyMs, LOSS_DELAY_MS_MAX)))
       return false;
-    if (flight.number < this.#highestRespondedSequence) return true;
+    if (flight.sequence < this.#highestRespondedSequence) return true;
     if (now - this.#lastAbandonedAt < PROBE_INTERVAL_MS) return false;
     this.#lastAbandonedAt = now;
     // Raise the latency estimate now. If the cluster is only slow, every call would be abandoned before its response could show that.
@@ -183,7 +183,7 @@ export class Lane {
   #send({ call, bytes, isStep, send }: LaneEntry): void {
     this.#lastSequence += 1;
     this.#lastSentAt = this.clock.now();
-    this.#inFlight.set(call, { number: this.#lastSequence, sentAt: this.#lastSentAt, bytes, isStep });
+    this.#inFlight.set(call, { sequence: this.#lastSequence, sentAt: this.#lastSentAt, bytes, isStep });
     if (isStep) this.#stepsInFlight += 1;
     this.#bytesInFlight += bytes;
     send();
@@ -223,7 +223,7 @@ export class Lane {
     return false;
   }
 
-  #adjustLimit({ timeoutMs }: LaneCall, { number, sentAt }: InFlightCall, isOverloaded: boolean): void {
+  #adjustLimit({ timeoutMs }: LaneCall, { sequence: number, sentAt }: InFlightCall, isOverloaded: boolean): void {
     const latencyMs = this.clock.now() - sentAt;
     this.#latencyMs =
       this.#latencyMs === undefined ? latencyMs : this.#latencyMs + (latencyMs - this.#latencyMs) * LATENCY_WEIGHT;
@@ -246,7 +246,7 @@ export class Lane {
       const now = this.clock.now();
       // Lost calls stay pending until their deadlines, but must not use up the limit while other gateways work.
       for (const [call, flight] of this.#inFlight) {
-        if (flight.number > this.#highestRespondedSequence || now - flight.sentAt < LOST_MS) break;
+        if (flight.sequence > this.#highestRespondedSequence || now - flight.sentAt < LOST_AFTER_MS_MIN) break;
         this.#forget(call, flight);
       }
       if (this.#isProbeDue) this.#sendNext();

@@ -16,7 +16,7 @@ export interface StepOptions {
 }
 
 /** No call counts as lost before this time. */
-export const LOST_MS = 1000;
+export const LOST_AFTER_MS_MIN = 1000;
 const LOST_AFTER_MS_MAX = 5000;
 /** The default timeout of a step. It is longer than a gateway works on a call. */
 const STEP_TIMEOUT_MS = 10_000;
@@ -27,7 +27,7 @@ const STEP_TIMEOUT_MS = 10_000;
  * @param attempts Which attempt this is, counted from 1. Later ones wait longer, because the response may be large and the link slow.
  * @param timeoutMs The time that the operation has left.
  */
-export function step(attempts = 1, timeoutMs = STEP_TIMEOUT_MS): StepOptions {
-  const lostMs = backOffMs({ firstMs: LOST_MS, maxMs: Math.max(LOST_AFTER_MS_MAX, timeoutMs / 2) }, attempts);
+export function stepOptions(attempts = 1, timeoutMs = STEP_TIMEOUT_MS): StepOptions {
+  const lostMs = backOffMs({ firstMs: LOST_AFTER_MS_MIN, maxMs: Math.max(LOST_AFTER_MS_MAX, timeoutMs / 2) }, attempts);
   return { timeoutMs: Math.max(lostMs, timeoutMs), [LOST_AFTER_MS]: lostMs };
 }

@@ -1,15 +1,15 @@
 // Returns the jobs of dead workers to their queue.
-import { abandonedJobs, type Found, type Read, type StoredKey } from "@quorate/queue";
+import { findAbandonedJobs, type Found, type Read, type StoredKey } from "@quorate/queue";
 import type { TransactionPlan } from "../kv/transaction";
-import { commit } from "../recipes/repeating-store";
+import { commitPlan } from "../recipes/repeating-store";
 import type { OperationResult, TransactionResult } from "../values/results";
 import { endTake } from "./end-take";
-import { readyBefore, asTraceparent } from "./job-trace";
+import { readReadyKeyBeforeTake, asTraceparent } from "./job-trace";
 import type { QueueContext } from "./queue-context";
 import { rangeCount, toReadResult, rangeOperation } from "./queue-keys";
 
 /** Returns how many jobs are neither ready nor taken, given the counts of `jobs`, `ready` and `taken`. */
-export function abandonedCount([jobs, ready, taken]: readonly OperationResult[]): number {
+export function countAbandoned([jobs, ready, taken]: readonly OperationResult[]): number {
   return rangeCount(jobs) - rangeCount(ready) - rangeCount(taken);
 }
 
@@ -18,13 +18,13 @@ export function abandonedCount([jobs, ready, taken]: readonly OperationResult[])
  *
  * @param hasNested See `QueueLayout.nested`.
  */
-export async function returnAbandoned(
+export async function requeueAbandonedJobs(
   hasNested: boolean,
   context: QueueContext,
   signal: AbortSignal,
 ): Promise<void> {
   const { client, keys } = context;
-  const run = (plan: TransactionPlan): Promise<TransactionResult> => commit(client, plan, { signal });
+  const run = (plan: TransactionPlan): Promise<TransactionResult> => commitPlan(client, plan, { signal });
 
   async function read(reads: readonly Read[]): Promise<Found[]> {
     const then = reads.map((range) => rangeOperation(range));
@@ -33,9 +33,9 @@ export async function returnAbandoned(
 
   async function requeueJob(job: StoredKey): Promise<void> {
     const take = { id: keys.idOf("jobs", job)!, revision: job.modRevision };
-    const traceparent = asTraceparent((await readyBefore(take, keys, run))?.text);
+    const traceparent = asTraceparent((await readReadyKeyBeforeTake(take, keys, run))?.text);
     await endTake({ kind: "crashed" }, { ...take, traceparent }, { commit: run }, context);
   }
 
-  for await (const jobs of abandonedJobs({ hasNested }, keys, read)) await Promise.all(jobs.map(requeueJob));
+  for await (const jobs of findAbandonedJobs({ hasNested }, keys, read)) await Promise.all(jobs.map(requeueJob));
 }

@@ -7,15 +7,15 @@ import { QuorateError } from "../errors";
 import type { GuardOptions } from "../kv/guard";
 import { PLACE } from "../policy/admission";
 import type { WaitOptions } from "../calls/wait-options";
-import { isDenial } from "../transact/markers";
+import { isPermissionDenied } from "../transact/markers";
 import { SHARING } from "../transact/shared-commits";
 import { assume, writtenValue, type Transaction } from "../transact/transaction-scope";
-import { FINISHED_BY } from "./job";
-import { JobIds } from "./job-ids";
+import { JOB_KEY_BY_FINISH_TX } from "./job";
+import { JobIdGenerator } from "./job-ids";
 import type { EncodedPayload } from "./payloads";
 import type { QueueContext } from "./queue-context";
 import type { StoredJobs } from "./stored-jobs";
-import { described } from "../values/bytes";
+import { describeValue } from "../values/bytes";
 import { BOOLEAN, DELAY, option, type Option, type OptionsOf } from "../calls/options";
 
 const JOB_ID: Option<string> = {
@@ -24,7 +24,7 @@ const JOB_ID: Option<string> = {
 };
 
 function describeInvalidId(id: unknown): string | undefined {
-  if (typeof id !== "string") return described(id);
+  if (typeof id !== "string") return describeValue(id);
   if (id.length === 0 || id.length > 256) return `a text of ${id.length} characters`;
   return id.toWellFormed().includes("\uFFFD") ? "a text with U+FFFD or half of a character" : undefined;
 }
@@ -72,13 +72,13 @@ const ID_RETENTION_SECONDS = 3600;
 
 /** Adds the jobs of one queue object, alone or in a transaction of the caller. */
 export class JobAdder {
-  readonly #ids: JobIds;
+  readonly #ids: JobIdGenerator;
 
   constructor(
-    private readonly stored: StoredJobs,
+    private readonly storedJobs: StoredJobs,
     private readonly context: QueueContext,
   ) {
-    this.#ids = new JobIds(context);
+    this.#ids = new JobIdGenerator(context);
   }
 
   /**
@@ -177,16 +177,16 @@ export class JobAdder {
       // Another call in this transaction may add or cancel the id while this one reads.
       for (let isCurrent = false; !isCurrent;) {
         const written = writtenValue(tx, name);
-        const holder = await this.stored.findIdHolder(tx, id, reuseId === true ? FINISHED_BY.get(tx) : undefined);
+        const holder = await this.storedJobs.findIdHolder(tx, id, reuseId === true ? JOB_KEY_BY_FINISH_TX.get(tx) : undefined);
         after =
-          reuseId === true && holder !== undefined ? await this.stored.ifRunning(tx, holder) : undefined;
+          reuseId === true && holder !== undefined ? await this.storedJobs.runningJobId(tx, holder) : undefined;
         if (holder !== undefined && after === undefined) return false;
         isCurrent = writtenValue(tx, name) === written;
       }
       if (lease !== undefined) tx.put(keys.of("ids", id), storedId, { lease });
     }
     spans.nameJob(span, storedId, id ?? storedId);
-    this.stored.write(tx, storedId, value, { delayMs, after, traceparent: span?.traceparent });
+    this.storedJobs.write(tx, storedId, value, { delayMs, after, traceparent: span?.traceparent });
     return true;
   }
 }
@@ -198,7 +198,7 @@ export class JobAdder {
  */
 function rethrowUnlessGuessFailed(error: unknown): undefined {
   const isDefinite = error instanceof QuorateError && error.outcome === "definite";
-  if (isDefinite && (error.code === "ABORTED" || isTemporary(error) || isDenial(error))) return undefined;
+  if (isDefinite && (error.code === "ABORTED" || isTemporary(error) || isPermissionDenied(error))) return undefined;
   throw error;
 }
 

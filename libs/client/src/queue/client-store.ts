@@ -2,12 +2,12 @@ import type { QueueStore } from "@quorate/queue";
 import { isRefusal } from "../calls/refusals";
 import type { WaitOptions } from "../calls/wait-options";
 import { absoluteGuard, checkGuard, type GuardOptions } from "../kv/guard";
-import { commit } from "../recipes/repeating-store";
+import { commitPlan } from "../recipes/repeating-store";
 import type { QueueContext } from "./queue-context";
 import { toReadResult, rangeOperation } from "./queue-keys";
 
 /** Adapts the client to a `QueueStore`, for one call of a queue. Its transactions take effect once, even if a response is lost. */
-export function clientStore(
+export function createQueueStore(
   { client, keys, keySpace }: QueueContext,
   { guard: relativeGuard, ...options }: WaitOptions & GuardOptions,
 ): QueueStore {
@@ -15,15 +15,15 @@ export function clientStore(
   return {
     async read(reads, atRevision) {
       const then = reads.map((read) => rangeOperation(read, atRevision));
-      const { results, revision } = await commit(client, { conditions: [], then, otherwise: [] }, options);
-      return { found: results.map(toReadResult), revision };
+      const { results, revision } = await commitPlan(client, { conditions: [], then, otherwise: [] }, options);
+      return { results: results.map(toReadResult), revision };
     },
     transact: (run) => client.transact(run, { ...options, ...(guard && { guard }) }),
     isTooLarge: (error) => isRefusal(error, "too-large"),
     async copy(from, to) {
       const plan = keys.copy(from, to);
       const conditions = [...plan.conditions, ...(guard ? [guard] : [])];
-      const { succeeded } = await commit(client, { ...plan, conditions }, options);
+      const { succeeded } = await commitPlan(client, { ...plan, conditions }, options);
       // The copy is the commit point of the change, so the step that completes it needs no guard.
       if (succeeded) guard = undefined;
       if (guard) await checkGuard(guard, options, client);

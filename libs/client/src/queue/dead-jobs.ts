@@ -1,7 +1,7 @@
 // Reads the dead jobs of a queue in pages, and retries or deletes all of them.
 import { hasHadNoEffect, isBusy } from "../calls/refusals";
 import type { CallOptions } from "../calls/pending-call";
-import { repeat } from "../calls/repeat";
+import { retryWithBackoff } from "../calls/repeat";
 import { rangePages, type RangeCall } from "../kv/range-pages";
 import { WRITES_MAX } from "../transact/transaction-scope";
 import { between } from "../values/key-range";
@@ -29,7 +29,7 @@ const RETRY_WHILE_BUSY_MS = 30_000;
  *
  * @returns Pages with the revision of the first one.
  */
-export async function* deadPages(
+export async function* readDeadJobPages(
   keys: QueueKeys,
   options: CallOptions & { readonly keysOnly?: boolean },
   range: RangeCall,
@@ -53,7 +53,7 @@ export async function changeAllDead(
 ): Promise<void> {
   const isStopped = (): boolean => signal?.aborted === true;
   const retryWhileBusy = <T>(step: () => Promise<T>): Promise<T> =>
-    repeat(step, { clock, retryForMs: RETRY_WHILE_BUSY_MS, after: (error) => isBusy(error) && !isStopped() });
+    retryWithBackoff(step, { clock, retryForMs: RETRY_WHILE_BUSY_MS, shouldRetry: (error) => isBusy(error) && !isStopped() });
   const changeBatch = async (jobs: readonly DeadKeys[]): Promise<void> => {
     try {
       await retryWhileBusy(() => stored.changeDead(change, jobs, timeoutMs));
@@ -68,7 +68,7 @@ export async function changeAllDead(
   // Read each page at the current revision, because a compaction may come before the last page.
   const range: RangeCall = (part, options) =>
     retryWhileBusy(() => client.range(part, { ...options, revision: 0 }));
-  const pages = deadPages(keys, { timeoutMs, keysOnly: change === "deleteDead" }, range);
+  const pages = readDeadJobPages(keys, { timeoutMs, keysOnly: change === "deleteDead" }, range);
   for await (const { jobs, revision } of pages) {
     if (isStopped()) return;
     const deadAtStart = jobs.filter(({ dead }) => dead.modRevision <= revision);

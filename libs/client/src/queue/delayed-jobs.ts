@@ -1,5 +1,5 @@
 import { compare, operation } from "../kv/transaction";
-import { commit } from "../recipes/repeating-store";
+import { commitPlan } from "../recipes/repeating-store";
 import type { KeyValue } from "../values/key-value";
 import type { QueueContext } from "./queue-context";
 
@@ -30,7 +30,7 @@ export async function wakeDueJobs(
       otherwise: [],
     };
     const then = [deleteDelay, ...keys.toReady(id, key.text)];
-    return commit(client, { conditions, then, otherwise: [operation.txn(deleteIfStale)] }, { signal });
+    return commitPlan(client, { conditions, then, otherwise: [operation.txn(deleteIfStale)] }, { signal });
   };
   await Promise.all(due.map(wake));
   return due.length > 0;

@@ -1,8 +1,8 @@
-import { isCopied, JOB_PARTS, type JobKeys } from "@quorate/queue";
+import { hasPayloadCopy, JOB_PARTS, type JobKeys } from "@quorate/queue";
 import { isExhausted, isRefusal } from "../calls/refusals";
 import { compare, operation, type TransactionPlan } from "../kv/transaction";
 import type { TransactionResult } from "../values/results";
-import { planTakeOutcome, type Ending, type Take } from "./ending";
+import { planTakeOutcome, type TakeOutcome, type Take } from "./ending";
 import type { QueueContext } from "./queue-context";
 import { keysRead } from "./queue-keys";
 
@@ -22,7 +22,7 @@ const TOO_LARGE_DELAY_MS = 3_600_000;
  * @returns False if a quota leaves no space to store the delay, and the caller keeps the job.
  */
 export async function endTake(
-  outcome: Ending,
+  outcome: TakeOutcome,
   take: Take,
   { commit, mayKeep }: EndTakeOptions,
   { keys, attemptsMax, wallClock, died }: QueueContext,
@@ -33,9 +33,9 @@ export async function endTake(
     const jobKeys = Object.fromEntries(
       JOB_PARTS.map((part, index) => [part, keysRead(results[index])[0]]),
     ) as JobKeys;
-    const writes = planTakeOutcome(outcome, take, jobKeys, { keys, attemptsMax, now: wallClock(), isFrugal: isQuotaFull });
+    const writes = planTakeOutcome(outcome, take, jobKeys, { keys, attemptsMax, now: wallClock(), isQuotaFull });
     // If the job stays alive, a copy of its payload in `dead` is left over from an interrupted or superseded attempt to move it there.
-    const hasStaleCopy = isCopied(jobKeys) && writes?.diesAfter === undefined;
+    const hasStaleCopy = hasPayloadCopy(jobKeys) && writes?.deadAfterAttempts === undefined;
     const then = [
       ...(writes?.then ?? []),
       ...(hasStaleCopy ? [operation.delete(keys.of("dead", take.id))] : []),
@@ -46,19 +46,19 @@ export async function endTake(
     );
     let isCopying = false;
     try {
-      if (mustCopy && writes?.diesAfter !== undefined && !isCopied(jobKeys)) {
+      if (mustCopy && writes?.deadAfterAttempts !== undefined && !hasPayloadCopy(jobKeys)) {
         isCopying = true;
         await commit(keys.copy(jobKeys.jobs!, keys.of("dead", take.id)));
         continue;
       }
       if (!(await commit({ conditions, then, otherwise: [] })).succeeded) continue;
-      if (writes?.diesAfter !== undefined) died(take.id, writes.diesAfter);
+      if (writes?.deadAfterAttempts !== undefined) died(take.id, writes.deadAfterAttempts);
       return true;
     } catch (error) {
       const mustShrink = isExhausted(error) || (isRefusal(error, "too-large") && mustCopy && !isCopying);
       if (
         mustShrink &&
-        writes?.diesAfter !== undefined &&
+        writes?.deadAfterAttempts !== undefined &&
         "stack" in outcome &&
         outcome.stack !== undefined
       ) {

@@ -97,7 +97,7 @@ describe("an attempt", () => {
       dead: undefined,
       causes: undefined,
     };
-    const facts = { keys: new QueueKeys("q"), attemptsMax: 5, now: 0, isFrugal: false };
+    const facts = { keys: new QueueKeys("q"), attemptsMax: 5, now: 0, isQuotaFull: false };
     const ending = { kind: "excused", delayMs: 0, isSuspect: false } as const;
     expect(planTakeOutcome(ending, { id: "7", revision: 9 }, found, facts)).toBeUndefined();
   });

@@ -1,12 +1,12 @@
 // Decides what happens to a job when a take (one worker's hold on it) ends without `finish`.
 //
 // Only the job's own failure may use up an attempt. But a partitioned worker looks like one that has crashed, and nobody can wait for it. So every take counts as an attempt at first, and a surviving worker *excuses* its take afterwards, which gives the attempt back. It does so even if another worker has requeued the job meanwhile, has taken it, or has given it up. Counting only proven failures would let a job that kills its workers run forever.
-import { countAttempts, parseCause, parseExcused, isCopied, type Excused, type JobKeys } from "@quorate/queue";
+import { countAttempts, parseCause, parseExcused, hasPayloadCopy, type Excused, type JobKeys } from "@quorate/queue";
 import { operation, type Operation } from "../kv/transaction";
 import { CRASH_SUSPECT, type QueueKeys } from "./queue-keys";
 import type { JobFailure } from "./reason";
 
-export type Ending =
+export type TakeOutcome =
   /** The handler has thrown, or has timed out. */
   | ({ readonly kind: "failed"; readonly delayMs: number } & JobFailure)
   /** The handler says that no further attempt will help. */
@@ -36,14 +36,14 @@ export interface TakeOutcomeInput {
   /** The current time, in milliseconds since 1970. */
   readonly now: number;
   /** True if a quota is full, so that the writes must not need more space than they free. */
-  readonly isFrugal: boolean;
+  readonly isQuotaFull: boolean;
 }
 
-export interface EndingWrites {
+export interface TakeOutcomeWrites {
   /** The operations to commit if the job's keys are unchanged. */
   readonly then: readonly Operation[];
   /** Set if the job moves to `dead`: the number of attempts that it has had. */
-  readonly diesAfter?: number;
+  readonly deadAfterAttempts?: number;
   readonly isDelayed?: boolean;
 }
 
@@ -57,13 +57,13 @@ const EXCUSED_REVISIONS_MAX = 16;
  * @returns `undefined` if there is nothing to write, for example because an earlier call has written it.
  */
 export function planTakeOutcome(
-  outcome: Ending,
+  outcome: TakeOutcome,
   take: Take,
   jobKeys: JobKeys,
   input: TakeOutcomeInput,
-): EndingWrites | undefined {
+): TakeOutcomeWrites | undefined {
   const { jobs: job, ready, taken } = jobKeys;
-  const { keys, attemptsMax, now, isFrugal } = input;
+  const { keys, attemptsMax, now, isQuotaFull: isFrugal } = input;
   if (job === undefined)
     return outcome.kind === "excused" ? planRevival(take, outcome.isClose, jobKeys, input) : undefined;
   const excused = parseExcused(job, jobKeys.excused);
@@ -72,7 +72,7 @@ export function planTakeOutcome(
   const isUnresolved = isAbandoned || taken?.modRevision === take.revision;
   const isRequeued = isLastTake && ready !== undefined;
   const traceparent = isFrugal ? undefined : take.traceparent;
-  const requeue = (delayMs: number, isSuspect: boolean): EndingWrites => {
+  const requeue = (delayMs: number, isSuspect: boolean): TakeOutcomeWrites => {
     const readyValue = isSuspect && !isFrugal ? CRASH_SUSPECT : (traceparent ?? "");
     if (delayMs <= 0 || isFrugal) return { then: keys.toReady(take.id, readyValue) };
     const then = [
@@ -111,8 +111,8 @@ export function planTakeOutcome(
     traceparent: traceparent ?? excused.traceparent,
     ...(outcome.kind !== "given-up" && { excused }),
   };
-  const payload = isCopied(jobKeys) ? undefined : job.value;
-  return { then: keys.toDead(take.id, payload, isFrugal ? undefined : cause), diesAfter: attempts };
+  const payload = hasPayloadCopy(jobKeys) ? undefined : job.value;
+  return { then: keys.toDead(take.id, payload, isFrugal ? undefined : cause), deadAfterAttempts: attempts };
 }
 
 /** Revives a dead job that ran out of attempts only because this take was counted. Its other attempts still count. */
@@ -120,8 +120,8 @@ function planRevival(
   take: Take,
   isClose: boolean | undefined,
   { dead, causes }: JobKeys,
-  { keys, isFrugal }: TakeOutcomeInput,
-): EndingWrites | undefined {
+  { keys, isQuotaFull: isFrugal }: TakeOutcomeInput,
+): TakeOutcomeWrites | undefined {
   const cause = dead && parseCause(dead, causes);
   const updated = cause?.excused && withExcuse(cause.excused, take, isClose);
   if (dead === undefined || updated === undefined) return undefined;

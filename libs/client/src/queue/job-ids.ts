@@ -5,9 +5,9 @@
  *
  * The last digit encodes the size of the payload, so that workers know what a take will cost. Unlike a value or a key of its own, the id survives whatever workers in other languages do with the job.
  */
-import { repeat } from "../calls/repeat";
+import { retryWithBackoff } from "../calls/repeat";
 import { compare, type Condition } from "../kv/transaction";
-import { step } from "../policy/retries";
+import { stepOptions } from "../policy/retries";
 import { exactly } from "../values/key-range";
 import type { RangeResult } from "../values/results";
 import type { QueueContext } from "./queue-context";
@@ -28,7 +28,7 @@ export interface JobTicket extends Disposable {
   id(): Promise<string>;
 }
 
-export class JobIds {
+export class JobIdGenerator {
   /** The read that isn't sent yet, so that more calls can share it. */
   #unsentRead: Promise<number> | undefined;
   #lastRead: Promise<unknown> = Promise.resolve();
@@ -100,8 +100,8 @@ export class JobIds {
     const read = this.#lastRead.then(async () => {
       this.#unsentRead = undefined;
       const attempt = (attempts: number): Promise<RangeResult> =>
-        client.range(exactly(keys.of("jobs")), step(attempts));
-      return (await repeat(attempt, { clock, retryForMs: READ_RETRY_MS })).revision;
+        client.range(exactly(keys.of("jobs")), stepOptions(attempts));
+      return (await retryWithBackoff(attempt, { clock, retryForMs: READ_RETRY_MS })).revision;
     });
     this.#lastRead = read.catch(() => undefined);
     return read;

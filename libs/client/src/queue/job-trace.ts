@@ -12,7 +12,7 @@ export function asTraceparent(value: unknown): string | undefined {
 }
 
 /** Reads the job's key in `ready` as it was before a take deleted it. Returns `undefined` on any failure, such as a compaction, because the job must continue without it. */
-export function readyBefore(
+export function readReadyKeyBeforeTake(
   { id, revision }: Take,
   keys: QueueKeys,
   read: (plan: TransactionPlan) => Promise<TransactionResult>,

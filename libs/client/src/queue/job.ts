@@ -2,14 +2,14 @@ import { utf8 } from "@quorate/base";
 import { countAttempts, parseExcused, toPublicId, type Excused } from "@quorate/queue";
 import { untilAborted } from "../calls/abort";
 import { isBusy, isTemporarilyExhausted } from "../calls/refusals";
-import { isTemporary, repeat, type RepeatOptions } from "../calls/repeat";
+import { isTemporary, retryWithBackoff, type RetryOptions } from "../calls/repeat";
 import type { ClientSpan } from "../calls/client-spans";
 import { isSampled } from "../calls/traces";
 import { invalidArgument, QuorateError } from "../errors";
 import { bindGuardToNamespace } from "../kv/guard";
 import { compare, type Condition, type TransactionPlan } from "../kv/transaction";
 import { ClaimLostError } from "../recipes/claim";
-import { RepeatingStore } from "../recipes/repeating-store";
+import { RetryingStore } from "../recipes/repeating-store";
 import { TRANSACT, type TransactOptions } from "../transact/transact";
 import { SHARING } from "../transact/shared-commits";
 import {
@@ -20,20 +20,20 @@ import {
   isReading,
   writtenValue,
 } from "../transact/transaction-scope";
-import { showTexts, TEXT, type KeyValue } from "../values/key-value";
+import { inspectWithGetters, TEXT_GETTER, type KeyValue } from "../values/key-value";
 import type { TransactionResult } from "../values/results";
 import { endTake } from "./end-take";
-import type { Ending } from "./ending";
+import type { TakeOutcome } from "./ending";
 import type { QueueContext } from "./queue-context";
 import { jobFailureOf } from "./reason";
 import { asTraceparent } from "./job-trace";
 import { CRASH_SUSPECT } from "./queue-keys";
 import { toJsonValue } from "../json";
 import type { WorkerLease } from "./worker-lease";
-import { CallDeclaration, DELAY, withoutOptions } from "../calls/options";
+import { CallDeclaration, DELAY, rejectOptions } from "../calls/options";
 
 const RELEASE = new CallDeclaration("job.release", { delayMs: DELAY });
-const checkGiveBackOptions = withoutOptions("job.giveBack", { delayMs: "Give it to release." });
+const checkGiveBackOptions = rejectOptions("job.giveBack", { delayMs: "Give it to release." });
 
 /** A job with its payload. */
 export class StoredJob {
@@ -50,7 +50,7 @@ export class StoredJob {
   ) {
     this.value = stored.value;
     this.#stored = stored;
-    Object.defineProperty(this, "text", TEXT);
+    Object.defineProperty(this, "text", TEXT_GETTER);
   }
 
   /** @throws {SyntaxError} The payload is not JSON. */
@@ -64,10 +64,10 @@ export class StoredJob {
   }
 }
 
-showTexts(StoredJob.prototype);
+inspectWithGetters(StoredJob.prototype);
 
 /** Maps each transaction of `finish` to its job's key in `jobs`. That transaction may add the next job with the same id. */
-export const FINISHED_BY = new WeakMap<Transaction, string>();
+export const JOB_KEY_BY_FINISH_TX = new WeakMap<Transaction, string>();
 
 const NO_RESULT = (): undefined => undefined;
 
@@ -120,7 +120,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   #isHandedOut = false;
   #isReleased = false;
   /** The outcome of an attempt that has failed while the job is still held. */
-  #failure: Ending | undefined;
+  #failure: TakeOutcome | undefined;
   /** See {@link workUntil}. */
   #stopSignal: AbortSignal | undefined;
   #waitsForSpace = false;
@@ -203,7 +203,7 @@ export class Job extends StoredJob implements AsyncDisposable {
       isTakenAssumed = false;
       isRunning = true;
       this.#finishWaitsFor = tx;
-      FINISHED_BY.set(tx, keys.of("jobs", this.#storedId));
+      JOB_KEY_BY_FINISH_TX.set(tx, keys.of("jobs", this.#storedId));
       // A function that hangs must not keep the job from its next attempt.
       const result = await Promise.race([run(tx), this.#timedOut.promise]);
       isRunning = false;
@@ -390,7 +390,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   }
 
   /** Ends the take without finishing the job. Waits until the outcome is written or the lease has ended, and the write continues in that case. */
-  #endTake(outcome: Ending): Promise<boolean> {
+  #endTake(outcome: TakeOutcome): Promise<boolean> {
     if (this.#state === "held" && outcome.kind !== "excused") this.#failure = outcome;
     return this.#serialize(async () => {
       if (this.#state !== "held") return true;
@@ -410,14 +410,14 @@ export class Job extends StoredJob implements AsyncDisposable {
    *
    * @returns False if there is no room for the delay.
    */
-  #writeOutcome(outcome: Ending): Promise<boolean> {
+  #writeOutcome(outcome: TakeOutcome): Promise<boolean> {
     const { looseEnds, closingClient: client, clock, spans, ttlSeconds } = this.#context;
-    const store = new RepeatingStore(looseEnds.closed, { client, clock });
+    const store = new RetryingStore(looseEnds.closed, { client, clock });
     // Even a worker that is being stopped waits for a rate limit, because its job would otherwise count as crashed.
-    const retryOptions: RepeatOptions = { clock, signal: looseEnds.closed, retryForMs: ttlSeconds * 1000, after: isBusy };
+    const retryOptions: RetryOptions = { clock, signal: looseEnds.closed, retryForMs: ttlSeconds * 1000, shouldRetry: isBusy };
     const options = {
       commit: (plan: TransactionPlan): Promise<TransactionResult> =>
-        this.#retryUntilSpace(() => repeat(() => store.write(plan), retryOptions)),
+        this.#retryUntilSpace(() => retryWithBackoff(() => store.write(plan), retryOptions)),
       mayKeep: () => this.#lease.isAlive,
     };
     const take = { id: this.#storedId, revision: this.fencingToken, traceparent: this.#addTraceparent };
@@ -446,7 +446,7 @@ export class Job extends StoredJob implements AsyncDisposable {
       this.#waitsForSpace = signal !== undefined && mayWait() && isTemporarilyExhausted(error);
       return this.#waitsForSpace && !signal!.aborted;
     };
-    const result = await repeat(write, { clock: this.#context.clock, signal, after: shouldRetry });
+    const result = await retryWithBackoff(write, { clock: this.#context.clock, signal, shouldRetry });
     this.#waitsForSpace = false;
     return result;
   }

@@ -5,7 +5,7 @@ import type { RangeResult } from "../values/results";
 import type { QueueContext } from "./queue-context";
 import { CRASH_SUSPECT, type ReadyJob } from "./queue-keys";
 
-export interface WantedJobs {
+export interface OfferQuery {
   readonly count: number;
   /** If false, the leader may skip a job that has become ready in the last 100 ms and is older than its last offers. */
   readonly needsOldest: boolean;
@@ -28,7 +28,7 @@ export class OfferedJobs {
    *
    * @returns The jobs, oldest first, or "all offered" if other workers are about to take all ready ones.
    */
-  async requestOffers(query: WantedJobs, signal: AbortSignal): Promise<readonly ReadyJob[] | "all offered"> {
+  async requestOffers(query: OfferQuery, signal: AbortSignal): Promise<readonly ReadyJob[] | "all offered"> {
     const request = {
       fromFront: query.needsOldest || this.#hasUnused,
       withoutValue: query.takesSuspects ? "" : CRASH_SUSPECT,

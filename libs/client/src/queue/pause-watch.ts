@@ -1,4 +1,4 @@
-import { FirstAbort } from "../calls/abort";
+import { CombinedSignal } from "../calls/abort";
 import { exactly } from "../values/key-range";
 import { WatchCompactedError } from "../watch/watch";
 import type { QueueContext } from "./queue-context";
@@ -15,7 +15,7 @@ export async function waitForResume(
   signal: AbortSignal,
 ): Promise<void> {
   const interrupted = new AbortController();
-  using end = new FirstAbort([signal, interrupted.signal]);
+  using end = new CombinedSignal([signal, interrupted.signal]);
   const options = {
     fromRevision: pausedAt + 1,
     signal: end.signal,

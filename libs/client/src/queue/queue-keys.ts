@@ -1,6 +1,6 @@
 import {
   QueueLayout,
-  timeText,
+  formatDueTime,
   type Cause,
   type Found,
   type Part,
@@ -100,7 +100,7 @@ export class QueueKeys extends QueueLayout {
   }
 
   toDelayed(id: string, untilMs: number, value = ""): Operation[] {
-    const time = timeText(untilMs);
+    const time = formatDueTime(untilMs);
     return [operation.put(this.of("taken", id), time), operation.put(this.delayedUntil(time, id), value)];
   }
 

@@ -6,14 +6,14 @@ import type { ClientSpan } from "../calls/client-spans";
 import { PLAIN_CALL, type CallOptions } from "../calls/pending-call";
 import { invalidArgument } from "../errors";
 import { GUARD_OPTIONS, type GuardOptions } from "../kv/guard";
-import { PART_ADVICE } from "../kv/transaction";
+import { TXN_PART_ADVICE } from "../kv/transaction";
 import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
 import { SharedCommits } from "../transact/shared-commits";
-import { during, transactionInNamespace, type Transaction } from "../transact/transaction-scope";
-import { described, type Bytes } from "../values/bytes";
+import { trackStep, transactionInNamespace, type Transaction } from "../transact/transaction-scope";
+import { describeValue, type Bytes } from "../values/bytes";
 import { JOB_OPTIONS, JobAdder, type AddResult, type JobOptions } from "./add-jobs";
 import { DeadJob } from "./dead-job";
-import { changeAllDead, deadPages, type AllDeadOptions } from "./dead-jobs";
+import { changeAllDead, readDeadJobPages, type AllDeadOptions } from "./dead-jobs";
 import { toFoundJob, type FoundJob, type JobPage } from "./found-job";
 import type { Job, TypedJob } from "./job";
 import { LooseEnds } from "./loose-ends";
@@ -21,10 +21,10 @@ import { encodePayload } from "./payloads";
 import type { QueueContext, QueueDependencies } from "./queue-context";
 import { QueueKeys } from "./queue-keys";
 import { StoredJobs, type DeadChange } from "./stored-jobs";
-import { Takers } from "./takers";
+import { JobDispatcher } from "./takers";
 import { fitsSchema, work, WORK_OPTIONS, type WorkOptions } from "./work";
 import {
-  AMOUNT,
+  POSITIVE_INTEGER,
   BOOLEAN,
   callback,
   CallDeclaration,
@@ -32,7 +32,7 @@ import {
   option,
   required,
   STRING,
-  withoutOptions,
+  rejectOptions,
   LEASE_SECONDS,
   type OptionsOf,
 } from "../calls/options";
@@ -41,7 +41,7 @@ export const QUEUE_OPTIONS = {
   /** Seconds until the jobs of a worker that died are ready again. Default: 10. The cluster raises it to its minimum. */
   ttlSeconds: LEASE_SECONDS,
   /** After so many attempts a job is dead: it is kept, but not taken any more. Give all workers the same. Default: 5. */
-  attemptsMax: AMOUNT,
+  attemptsMax: POSITIVE_INTEGER,
   /** Called when this client has given a job up as dead. Default: a process warning. */
   onDead: callback<(id: string, attempts: number) => void>(),
   /** Has no effect: the cluster offers each worker different jobs, in queue order. */
@@ -73,7 +73,7 @@ export const JOB_LIST_OPTIONS = {
   /** The most jobs of the page, up to 1,000. It also ends after 4 MiB of payloads. Default: 100. */
   limit: option<number>(
     `a whole number from 1 to ${PAGE_JOBS_MAX}`,
-    (limit) => AMOUNT.accepts(limit) && limit <= PAGE_JOBS_MAX,
+    (limit) => POSITIVE_INTEGER.accepts(limit) && limit <= PAGE_JOBS_MAX,
   ),
 };
 export type JobListOptions = OptionsOf<typeof JOB_LIST_OPTIONS>;
@@ -92,14 +92,14 @@ type AddOptions = OptionsOf<typeof ADD_OPTIONS>;
 const QUEUE = new CallDeclaration("queue", QUEUE_OPTIONS);
 const ADD_OPTIONS = { ...JOB_OPTIONS, details: BOOLEAN };
 const ADD = new CallDeclaration("queue.add", { ...ADD_OPTIONS, ...GUARD_OPTIONS, ...WAIT_OPTIONS });
-const ADD_IN_TRANSACTION = new CallDeclaration("queue.in(tx).add", ADD_OPTIONS, { guard: PART_ADVICE.guard });
+const ADD_IN_TRANSACTION = new CallDeclaration("queue.in(tx).add", ADD_OPTIONS, { guard: TXN_PART_ADVICE.guard });
 const RESCHEDULE = new CallDeclaration("queue.reschedule", {
   delayMs: required(DELAY),
   ...GUARD_OPTIONS,
   ...WAIT_OPTIONS,
 });
 const CHANGE = new CallDeclaration("a change of a job", { ...WAIT_OPTIONS, ...GUARD_OPTIONS });
-const checkCancelInOptions = withoutOptions("queue.in(tx).cancel", { guard: PART_ADVICE.guard });
+const checkCancelInOptions = rejectOptions("queue.in(tx).cancel", { guard: TXN_PART_ADVICE.guard });
 const PAUSE = new CallDeclaration("queue.pause or resume", { ...WAIT_OPTIONS, ...GUARD_OPTIONS });
 const LIST = new CallDeclaration("queue.list", { ...JOB_LIST_OPTIONS, ...WAIT_OPTIONS });
 const GET = new CallDeclaration("queue.get", WAIT_OPTIONS);
@@ -118,7 +118,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   readonly #context: QueueContext;
   readonly #adder: JobAdder;
   readonly #storedJobs: StoredJobs;
-  readonly #dispatcher: Takers;
+  readonly #dispatcher: JobDispatcher;
 
   /** @internal */
   constructor(name: string, options: QueueOptions, dependencies: QueueDependencies) {
@@ -153,7 +153,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     this.#storedJobs = new StoredJobs(this.#context);
     this.#adder = new JobAdder(this.#storedJobs, this.#context);
     const workerContext = { ...this.#context, client: dependencies.workerClient };
-    this.#dispatcher = new Takers({ ...workerContext, commits: new SharedCommits(workerContext) });
+    this.#dispatcher = new JobDispatcher({ ...workerContext, commits: new SharedCommits(workerContext) });
   }
 
   /**
@@ -195,9 +195,9 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     };
     return {
       add: (payload: Added, options: AddOptions = {}) =>
-        during(tx, () => this.#traced((span) => add(payload, options, span))),
+        trackStep(tx, () => this.#traced((span) => add(payload, options, span))),
       cancel: (id: string, extra?: unknown) =>
-        during(tx, () => {
+        trackStep(tx, () => {
           checkCancelInOptions(extra);
           return this.#storedJobs.jobs({}).cancelInTransaction(tx, checkedId("cancel", id));
         }),
@@ -213,7 +213,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   /** Reads a page of the jobs in one state, oldest first. Delayed jobs are in the order of their times. */
   async list(state: JobState, options: JobListOptions & WaitOptions = {}): Promise<JobPage> {
     if (!JOB_STATES.includes(state)) {
-      const shownState = typeof state === "string" ? JSON.stringify(state) : described(state);
+      const shownState = typeof state === "string" ? JSON.stringify(state) : describeValue(state);
       throw invalidArgument(`list needs one of the states ${JOB_STATES.join(", ")}, not ${shownState}`);
     }
     const { after, limit, ...waitOptions } = LIST.check(options);
@@ -305,7 +305,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   async *dead(options: CallOptions = {}): AsyncGenerator<DeadJob, undefined> {
     PLAIN_CALL.check(options);
     const { client, keys } = this.#context;
-    for await (const { jobs } of deadPages(keys, options, (part, rangeOptions) => client.range(part, rangeOptions)))
+    for await (const { jobs } of readDeadJobPages(keys, options, (part, rangeOptions) => client.range(part, rangeOptions)))
       for (const { id, dead, causes } of jobs) yield new DeadJob(id, dead, causes);
   }
 

@@ -61,9 +61,9 @@ export class ReadyWatch {
   /**
    * Returns the cached ready jobs. `undefined` means that the worker must read them, and then call {@link update}. "backlog" means that it only knows that jobs were ready a moment ago.
    *
-   * @returns `undefined` if the worker must read, and then call {@link follow}. "backlog" if it only knows that jobs were ready a moment ago.
+   * @returns `undefined` if the worker must read, and then call {@link update}. "backlog" if it only knows that jobs were ready a moment ago.
    */
-  known(): ReadyJobs | "backlog" | undefined {
+  cachedJobs(): ReadyJobs | "backlog" | undefined {
     this.#idleTimer?.cancel();
     const needsRead = this.#needsRead;
     this.#needsRead = false;
@@ -76,12 +76,12 @@ export class ReadyWatch {
   }
 
   /** Makes the next round begin with a read. */
-  doubt(): void {
+  invalidate(): void {
     this.#needsRead = true;
   }
 
   /** Updates the cache with the result of a read. */
-  follow(read: ReadyJobs): void {
+  update(read: ReadyJobs): void {
     if (!read.isComplete) this.close();
     if (this.#watch === undefined) {
       const backlogMs = read.ready.length === 0 ? 0 : Math.min(BACKLOG_READ_MS, read.dueInMs);
@@ -101,11 +101,11 @@ export class ReadyWatch {
       if (this.#ready.get(id)?.revision === revision) this.#ready.delete(id);
   }
 
-  won(): void {
+  recordWonRace(): void {
     this.#jitterMs = this.#jitterMs <= JITTER_MS_MIN ? 0 : this.#jitterMs / 2;
   }
 
-  lost(): void {
+  recordLostRace(): void {
     this.#jitterMs = Math.min(JITTER_MS_MAX, Math.max(JITTER_MS_MIN, this.#jitterMs * 4));
   }
 
@@ -116,7 +116,7 @@ export class ReadyWatch {
    * @returns Whether another job has become ready.
    */
   async wait(view: ReadyJobs, signal: AbortSignal): Promise<boolean> {
-    if (!view.isComplete) this.doubt();
+    if (!view.isComplete) this.invalidate();
     if (signal.aborted || this.#needsRead) return false;
     if (this.#watch === undefined) void this.#open(view);
     this.#scheduleRead(view.dueInMs);
@@ -124,7 +124,7 @@ export class ReadyWatch {
     const newJobs = [...this.#ready.values()].filter(({ id, revision }) => old.get(id) !== revision);
     const waiter: Waiter = {
       ...Promise.withResolvers<void>(),
-      fresh: new Set(),
+      newJobIds: new Set(),
       readyAt: 0,
       delayMs: 0,
       timer: undefined,
@@ -135,7 +135,7 @@ export class ReadyWatch {
     signal.addEventListener("abort", abort);
     try {
       await waiter.promise;
-      return waiter.fresh.size > 0;
+      return waiter.newJobIds.size > 0;
     } finally {
       signal.removeEventListener("abort", abort);
       waiter.timer?.cancel();
@@ -144,7 +144,7 @@ export class ReadyWatch {
   }
 
   /** Called when nobody wants a job for now. */
-  rest(): void {
+  markIdle(): void {
     if (this.#watch !== undefined) this.#idleTimer = this.context.clock.setTimer(IDLE_CLOSE_MS, () => this.close());
   }
 
@@ -162,7 +162,7 @@ export class ReadyWatch {
     const { client, keys } = this.context;
     const watch = (this.#watch = new AbortController());
     this.#revision = 0;
-    this.follow({ ...view, isComplete: true });
+    this.update({ ...view, isComplete: true });
     const options = {
       fromRevision: view.revision + 1,
       signal: watch.signal,
@@ -203,7 +203,7 @@ export class ReadyWatch {
     const waiter = this.#waiter;
     if (waiter === undefined) return;
     const { clock, scheduler = systemScheduler } = this.context;
-    const { fresh: newJobIds } = waiter;
+    const { newJobIds } = waiter;
     if (newJobIds.size === 0) {
       waiter.readyAt = clock.now();
       waiter.delayMs = this.#jitterMs * this.random();
@@ -241,7 +241,7 @@ export class ReadyWatch {
 
 interface Waiter extends PromiseWithResolvers<void> {
   /** The ids of the ready jobs that are new to the worker. */
-  readonly fresh: Set<string>;
+  readonly newJobIds: Set<string>;
   /** When the first new job was seen. `delayMs` is the jitter for which the worker leaves it to others. */
   readyAt: number;
   delayMs: number;

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import { messageOf } from "@quorate/base";
-import { quietly } from "../calls/traces";
+import { ignoreErrors } from "../calls/traces";
 
 /** Returns a text for anything that a handler may throw. A plain object has no text of its own, and a getter may throw itself. */
 export function describeThrown(thrown: unknown, toText: (thrown: unknown) => unknown = messageOf): string {
@@ -22,6 +22,6 @@ export interface JobFailure {
 }
 
 export function jobFailureOf(thrown: unknown): JobFailure {
-  const stack = quietly(() => (thrown as Partial<Error>).stack);
+  const stack = ignoreErrors(() => (thrown as Partial<Error>).stack);
   return { reason: describeThrown(thrown), stack: typeof stack === "string" ? stack : undefined };
 }

@@ -19,7 +19,7 @@ export class StarvationGuard {
   }
 
   /** Returns the id after which to look for the next job, or `undefined` for the first ready job. Call it again if no job follows that id. */
-  next(): string | undefined {
+  nextCursor(): string | undefined {
     const after = this.#isNewJobDue ? this.#highestReleasedId : this.#resumeAfter;
     if (this.#isNewJobDue) this.#isNewJobDue = false;
     else this.#resumeAfter = undefined;

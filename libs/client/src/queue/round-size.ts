@@ -9,7 +9,7 @@ const ROUND_BYTES = 4 * 1024 * 1024;
 const UNKNOWN_BYTES_MIN = ROUND_BYTES / 32;
 
 /** Limits the jobs that a worker takes at once, by their number and by the size of their payloads. */
-export class RoundSize {
+export class TakeBatchSize {
   /** The size estimate for a job whose id encodes none: about the largest payload of the last rounds. Before the first round, it is a cautious guess. */
   #estimatedPayloadBytes = ROUND_BYTES / 8;
   #jobsMax = OFFERED_JOBS_MAX;
@@ -20,7 +20,7 @@ export class RoundSize {
   }
 
   /** Returns the first jobs that fit into a round, and at least one. */
-  fitting(jobs: readonly ReadyJob[]): readonly ReadyJob[] {
+  selectFitting(jobs: readonly ReadyJob[]): readonly ReadyJob[] {
     let bytes = 0;
     const end = jobs.findIndex(({ id }) => (bytes += estimatePayloadBytes(id) ?? this.#estimatedPayloadBytes) > ROUND_BYTES);
     const count = end < 0 ? jobs.length : Math.max(1, end);
@@ -29,7 +29,7 @@ export class RoundSize {
   }
 
   /** Updates the size estimate with the payload sizes of a round. */
-  learn(sizes: readonly number[]): void {
+  recordSizes(sizes: readonly number[]): void {
     if (sizes.length > 0)
       this.#estimatedPayloadBytes = Math.max(UNKNOWN_BYTES_MIN, this.#estimatedPayloadBytes / 4, maxOf(sizes));
   }

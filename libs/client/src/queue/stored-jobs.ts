@@ -4,7 +4,7 @@ import type { GuardOptions } from "../kv/guard";
 import { compare } from "../kv/transaction";
 import { assume, type Transaction } from "../transact/transaction-scope";
 import type { KeyValue } from "../values/key-value";
-import { clientStore } from "./client-store";
+import { createQueueStore } from "./client-store";
 import type { QueueContext } from "./queue-context";
 
 /** The keys of a dead job. */
@@ -51,7 +51,7 @@ export class StoredJobs {
   jobs(options: WaitOptions & GuardOptions, client = this.context.client): QueueJobs {
     return new QueueJobs(
       this.context.keys,
-      clientStore({ ...this.context, client }, options),
+      createQueueStore({ ...this.context, client }, options),
       this.#dependencies,
     );
   }
@@ -72,7 +72,7 @@ export class StoredJobs {
     tx.put(keys.of("jobs", id), value);
     if (name !== undefined) tx.put(name, id);
     if (after !== undefined) tx.put(keys.of("excused", id), JSON.stringify({ takes: 0, after }));
-    this.#changes.letWait(tx, id, delayMs, traceparent);
+    this.#changes.enqueue(tx, id, delayMs, traceparent);
   }
 
   /**
@@ -96,7 +96,7 @@ export class StoredJobs {
   }
 
   /** Returns the id in the keys of the job, if a worker has it. The key in `taken` of a delayed job has no lease. */
-  async ifRunning(tx: Transaction, { liveId }: IdHolder): Promise<string | undefined> {
+  async runningJobId(tx: Transaction, { liveId }: IdHolder): Promise<string | undefined> {
     const taken = liveId === undefined ? undefined : await tx.get(this.context.keys.of("taken", liveId));
     return (taken?.lease ?? 0n) === 0n ? undefined : liveId;
   }

@@ -4,11 +4,11 @@
  * A take needs no commit marker. It compares the revision of the job's key in `ready`, and that revision never comes back. So if its response is lost, the worker rewrites that key, which fences the take. Then it checks whether its own lease has got the job.
  */
 import { hasHadNoEffect, isBusy, isExhausted } from "../calls/refusals";
-import { isTemporary, repeat } from "../calls/repeat";
+import { isTemporary, retryWithBackoff } from "../calls/repeat";
 import type { QuorateError } from "../errors";
 import { compare, operation, type Operation } from "../kv/transaction";
-import { step } from "../policy/retries";
-import { commit } from "../recipes/repeating-store";
+import { stepOptions } from "../policy/retries";
+import { commitPlan } from "../recipes/repeating-store";
 import { KeyValue } from "../values/key-value";
 import type { OperationResult } from "../values/results";
 import { Job, type TakenKeys } from "./job";
@@ -16,12 +16,12 @@ import type { QueueContext } from "./queue-context";
 import { rangeCount, keysRead, type ReadyJob } from "./queue-keys";
 import type { WorkerLease } from "./worker-lease";
 
-export interface Taken {
+export interface TakeResult {
   readonly job?: Job;
   /** True if the job's key in `ready` no longer has the revision that was read. */
-  readonly isGone: boolean;
+  readonly isNoLongerReady: boolean;
   /** True if the take's response was lost. If the job is still ready, it then has a new revision. */
-  readonly wasLost?: true;
+  readonly wasResponseLost?: true;
   readonly isPaused?: true;
   /** Why the take has failed. */
   readonly error?: unknown;
@@ -31,22 +31,22 @@ export interface Taken {
 type RunOperations = (...operations: Operation[]) => Promise<{ revision: number; results: readonly OperationResult[] }>;
 
 /** Takes a job if it is still ready. The call waits for the outcome even after the lease has ended, because the worker can only give the attempt back if it knows of the take. */
-export async function takeJob(ready: ReadyJob, lease: WorkerLease, context: QueueContext): Promise<Taken> {
+export async function takeJob(ready: ReadyJob, lease: WorkerLease, context: QueueContext): Promise<TakeResult> {
   const { client, keys, looseEnds } = context;
   try {
-    const response = await commit(client, keys.take(ready, lease.id), { ...step(), signal: looseEnds.closed });
+    const response = await commitPlan(client, keys.take(ready, lease.id), { ...stepOptions(), signal: looseEnds.closed });
     if (!response.succeeded)
-      return rangeCount(response.results[0]) > 0 ? { isGone: false, isPaused: true } : { isGone: true };
-    return { isGone: true, job: new Job(parseTakeResults(response.results, response.revision, ready), lease, context) };
+      return rangeCount(response.results[0]) > 0 ? { isNoLongerReady: false, isPaused: true } : { isNoLongerReady: true };
+    return { isNoLongerReady: true, job: new Job(parseTakeResults(response.results, response.revision, ready), lease, context) };
   } catch (error) {
     if (hasHadNoEffect(error)) return handleRejectedTake(error as QuorateError, ready, lease, context);
   }
   try {
     const takenKeys = await findTake(ready, lease, context);
-    return { isGone: true, wasLost: true, ...(takenKeys && { job: new Job(takenKeys, lease, context) }) };
+    return { isNoLongerReady: true, wasResponseLost: true, ...(takenKeys && { job: new Job(takenKeys, lease, context) }) };
   } catch (error) {
     lease.end(error); // it may hold a job that nobody knows of
-    return { isGone: true, wasLost: true };
+    return { isNoLongerReady: true, wasResponseLost: true };
   }
 }
 
@@ -68,15 +68,15 @@ async function handleRejectedTake(
   { id }: ReadyJob,
   lease: WorkerLease,
   { client, keys, looseEnds }: QueueContext,
-): Promise<Taken> {
+): Promise<TakeResult> {
   if (error.code === "NOT_FOUND") lease.end(error);
-  if (lease.over.aborted) return { isGone: false };
-  if (isTemporary(error) || isExhausted(error)) return { isGone: false, error };
+  if (lease.over.aborted) return { isNoLongerReady: false };
+  if (isTemporary(error) || isExhausted(error)) return { isNoLongerReady: false, error };
   // Somebody may have deleted the payload, and left the rest of the job.
   const conditions = [compare.missing(keys.of("jobs", id))];
   const plan = { conditions, then: [operation.delete(keys.of("ready", id))], otherwise: [] };
-  const response = await commit(client, plan, { signal: looseEnds.closed }).catch(() => undefined);
-  return response?.succeeded === true ? { isGone: true } : { isGone: false, error };
+  const response = await commitPlan(client, plan, { signal: looseEnds.closed }).catch(() => undefined);
+  return response?.succeeded === true ? { isNoLongerReady: true } : { isNoLongerReady: false, error };
 }
 
 /** Finds out whether a take whose response was lost has got its job. */
@@ -87,10 +87,10 @@ async function findTake(
 ): Promise<TakenKeys | undefined> {
   const signal = looseEnds.closed;
   const run: RunOperations = (...then) =>
-    repeat(
+    retryWithBackoff(
       (attempts) =>
-        commit(closingClient, { conditions: [], then, otherwise: [] }, { ...step(attempts), signal }),
-      { clock, signal, after: (error) => isTemporary(error) || isBusy(error) },
+        commitPlan(closingClient, { conditions: [], then, otherwise: [] }, { ...stepOptions(attempts), signal }),
+      { clock, signal, shouldRetry: (error) => isTemporary(error) || isBusy(error) },
     );
   const ready = keys.of("ready", job.id);
   const then = [operation.put(ready, "", { ignoreValue: true })];

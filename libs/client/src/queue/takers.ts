@@ -1,15 +1,15 @@
 import { setMaxListeners } from "node:events";
 import { backOffMs, maxOf } from "@quorate/base";
-import { cancelled } from "../errors";
+import { cancelledError } from "../errors";
 import { untilAborted } from "../calls/abort";
 import { OutageWarning } from "../calls/outage-warning";
 import { isExhausted } from "../calls/refusals";
 import { delay, isTemporary } from "../calls/repeat";
 import { operation } from "../kv/transaction";
-import { retryDelayMs, step } from "../policy/retries";
+import { retryDelayMs, stepOptions } from "../policy/retries";
 import { between, exactly } from "../values/key-range";
 import type { TransactionResult } from "../values/results";
-import { abandonedCount, returnAbandoned } from "./abandoned-jobs";
+import { countAbandoned, requeueAbandonedJobs } from "./abandoned-jobs";
 import { DELAYED_PAGE_JOBS, wakeDueJobs } from "./delayed-jobs";
 import type { Job } from "./job";
 import { OfferedJobs } from "./offered-jobs";
@@ -18,7 +18,7 @@ import type { QueueContext } from "./queue-context";
 import { rangeCount, CRASH_SUSPECT, toReadResult, keysRead, rangeOperation, type ReadyJob } from "./queue-keys";
 import { ReadyWatch, type ReadyJobs } from "./ready-watch";
 import { StarvationGuard } from "./released-turns";
-import { RoundSize } from "./round-size";
+import { TakeBatchSize } from "./round-size";
 import { takeJob } from "./take-job";
 import { WorkerLease } from "./worker-lease";
 
@@ -40,10 +40,10 @@ const OUTAGE_GRACE_MS = 5000;
 const SUCCESSOR_BACK_OFF = { firstMs: 100, maxMs: 10_000 };
 
 /** The kind of call that waits for a job. "work" waits like "take", and also reports when its handler is done. */
-export type TakerKind = "take" | "tryTake" | "work";
+export type TakeKind = "take" | "tryTake" | "work";
 
 interface TakeRequest extends PromiseWithResolvers<Job | undefined> {
-  readonly kind: TakerKind;
+  readonly kind: TakeKind;
   readonly mayWait: boolean;
 }
 
@@ -52,7 +52,7 @@ interface TakeRequest extends PromiseWithResolvers<Job | undefined> {
  *
  * Each round takes jobs that the leader has offered to this worker alone. A worker that has just read or watched the ready jobs skips that request, as long as no other worker competes with it.
  */
-export class Takers {
+export class JobDispatcher {
   readonly #requests = new Set<TakeRequest>();
   readonly #watch: ReadyWatch;
   #lease: WorkerLease | undefined;
@@ -67,7 +67,7 @@ export class Takers {
   #readySuspectCount = 0;
   #waitsForSuspect = false;
   readonly #offers: OfferedJobs;
-  readonly #batchSize = new RoundSize();
+  readonly #batchSize = new TakeBatchSize();
   #contendedRoundsLeft = 0;
   readonly #starvationGuard = new StarvationGuard();
   /** When the cluster was last out of reach. */
@@ -86,11 +86,11 @@ export class Takers {
    *
    * @returns `undefined` if no job is ready and the caller may not wait.
    */
-  async take(kind: TakerKind, signal: AbortSignal | undefined): Promise<Job | undefined> {
+  async take(kind: TakeKind, signal: AbortSignal | undefined): Promise<Job | undefined> {
     for (;;) {
       const job = await this.#next(kind, signal);
       if (job?.predecessor === undefined || !(await this.#requeueIfPredecessorExists(job, signal))) return job;
-      this.workedOn(job);
+      this.onJobHandled(job);
     }
   }
 
@@ -116,18 +116,18 @@ export class Takers {
     return true;
   }
 
-  async #next(kind: TakerKind, signal: AbortSignal | undefined): Promise<Job | undefined> {
+  async #next(kind: TakeKind, signal: AbortSignal | undefined): Promise<Job | undefined> {
     if (signal?.aborted === true) {
       if (this.#requests.size === 0) this.#watch.close();
-      throw cancelled(signal);
+      throw cancelledError(signal);
     }
     // Watch events lag a little. A caller must see the jobs that were ready before its call, so force a read. The loops of `work` need no such guarantee.
-    if (kind !== "work" && !(this.#isIdle && kind === "take")) this.#watch.doubt();
+    if (kind !== "work" && !(this.#isIdle && kind === "take")) this.#watch.invalidate();
     const mayWait = kind !== "tryTake";
     const request = { ...Promise.withResolvers<Job | undefined>(), kind, mayWait };
     const abort = (): void => {
       this.#requests.delete(request);
-      request.reject(cancelled(signal!));
+      request.reject(cancelledError(signal!));
       if (this.#requests.size > 0) return;
       this.#round?.abort();
       this.#watch.close();
@@ -144,8 +144,8 @@ export class Takers {
   }
 
   /** Called when `work` is done with a job. */
-  workedOn(job: Job): void {
-    if (!job.isFinished) this.#watch.doubt(); // it may be the oldest again
+  onJobHandled(job: Job): void {
+    if (!job.isFinished) this.#watch.invalidate(); // it may be the oldest again
     if (job.releasedId !== undefined) this.#starvationGuard.released(job.releasedId);
     if (this.#suspects.delete(job) && this.#waitsForSuspect) this.#round?.abort();
   }
@@ -165,7 +165,7 @@ export class Takers {
         failures = 0;
         outage.succeeded();
       } catch (error) {
-        this.#watch.doubt();
+        this.#watch.invalidate();
         this.#offers.withdraw();
         if (signal.aborted) continue;
         failures += 1;
@@ -180,14 +180,14 @@ export class Takers {
     }
     this.#round = undefined;
     this.#offers.withdraw();
-    this.#watch.rest();
+    this.#watch.markIdle();
   }
 
   async #takeOrWait(signal: AbortSignal): Promise<void> {
     // A later call must not be told that the queue is empty by this read.
     const requests = [...this.#requests];
     const takeCount = Math.min(this.#batchSize.jobsMax, requests.length);
-    const view = this.#watch.known() ?? (await this.#readReady(2 * takeCount + SPARE_JOBS, signal));
+    const view = this.#watch.cachedJobs() ?? (await this.#readReady(2 * takeCount + SPARE_JOBS, signal));
     if (view !== "backlog" && "pausedAt" in view) return this.#waitWhilePaused(view.pausedAt, requests, signal);
     const msUntilNextSuspect = this.#msUntilNextSuspect();
     const ready = view === "backlog" ? [] : view.ready;
@@ -206,10 +206,10 @@ export class Takers {
       if (offeredAllowed.length > 0) allowed = offeredAllowed;
     }
     if (allowed.length > 0) return this.#takeAmong(allowed, signal);
-    if (view === "backlog") return this.#watch.doubt();
+    if (view === "backlog") return this.#watch.invalidate();
     const { dueInMs } = view;
     this.#offers.withdraw();
-    if (this.#expectsJob) this.#watch.lost();
+    if (this.#expectsJob) this.#watch.recordLostRace();
     this.#expectsJob = false;
     if (!this.#resolveTryTakes(requests)) return;
     this.#isIdle = true;
@@ -232,7 +232,7 @@ export class Takers {
   /** Waits until the queue is resumed. Jobs that are added meanwhile cost this worker nothing, because it watches only the pause key. */
   async #waitWhilePaused(pausedAt: number, requests: readonly TakeRequest[], signal: AbortSignal): Promise<void> {
     this.#watch.close();
-    this.#watch.doubt();
+    this.#watch.invalidate();
     this.#offers.withdraw();
     this.#expectsJob = false;
     if (!this.#resolveTryTakes(requests)) return;
@@ -250,7 +250,7 @@ export class Takers {
   #backOffForOthers(signal: AbortSignal): Promise<void> {
     this.#contendedRoundsLeft = CONTENDED_ROUNDS;
     this.#expectsJob = false;
-    this.#watch.lost();
+    this.#watch.recordLostRace();
     return delay(this.context.clock, ALL_OFFERED_PAUSE_MS, signal);
   }
 
@@ -264,8 +264,8 @@ export class Takers {
         response = await this.#read(limit, signal);
       // Another worker may die meanwhile, and the watch begins only after the last read.
       const nestedCount = (): number => keys.nestedCountOf(toReadResult(response.results[4]));
-      while (this.#shouldRequeueAbandoned(abandonedCount(response.results) - nestedCount())) {
-        await returnAbandoned(nestedCount() > 0, this.context, signal);
+      while (this.#shouldRequeueAbandoned(countAbandoned(response.results) - nestedCount())) {
+        await requeueAbandonedJobs(nestedCount() > 0, this.context, signal);
         response = await this.#read(limit, signal);
       }
     } catch (error) {
@@ -284,7 +284,7 @@ export class Takers {
       revision: response.revision,
       dueInMs,
     };
-    this.#watch.follow(read);
+    this.#watch.update(read);
     return read;
   }
 
@@ -299,7 +299,7 @@ export class Takers {
     signal: AbortSignal,
   ): Promise<readonly ReadyJob[] | undefined> {
     const { client, keys } = this.context;
-    for (let after; (after = this.#starvationGuard.next()) !== undefined;) {
+    for (let after; (after = this.#starvationGuard.nextCursor()) !== undefined;) {
       const rangeAfterCursor = between(keys.of("ready", `${after}\0`), keys.all("ready").end!);
       const { keyValues } = await client.range(rangeAfterCursor, { limit, signal });
       if (keyValues.length === 0) continue;
@@ -368,7 +368,7 @@ export class Takers {
   async #ensureLease(signal: AbortSignal): Promise<WorkerLease> {
     if (this.#lease?.isAlive === true) return this.#lease;
     // It is safe to repeat: a lease whose response was lost has no keys and expires.
-    const granted = await this.context.client.lease(this.context.ttlSeconds, { signal, ...step() });
+    const granted = await this.context.client.lease(this.context.ttlSeconds, { signal, ...stepOptions() });
     granted.lost.addEventListener("abort", this.#recordOutage);
     return (this.#lease = new WorkerLease(granted, this.context));
   }
@@ -386,23 +386,23 @@ export class Takers {
   async #takeWith(lease: WorkerLease, ready: readonly ReadyJob[]): Promise<void> {
     if (this.#requests.size === 0) return;
     using _use = lease.use();
-    const jobs = this.#batchSize.fitting(
+    const jobs = this.#batchSize.selectFitting(
       ready.slice(0, Math.min(this.#batchSize.jobsMax, this.#requests.size)),
     );
     const outcomes = await Promise.all(jobs.map((job) => takeJob(job, lease, this.context)));
     const isPaused = outcomes.some((outcome) => outcome.isPaused);
-    const noLongerReady = jobs.filter((_, index) => outcomes[index]!.isGone);
+    const noLongerReady = jobs.filter((_, index) => outcomes[index]!.isNoLongerReady);
     const takenJobs = outcomes.flatMap(({ job }) => job ?? []);
     this.#watch.forget(noLongerReady);
     this.#offers.forget(noLongerReady);
-    this.#batchSize.learn(takenJobs.map(({ value }) => value.length));
+    this.#batchSize.recordSizes(takenJobs.map(({ value }) => value.length));
     this.#contendedRoundsLeft = takenJobs.length < noLongerReady.length ? CONTENDED_ROUNDS : Math.max(0, this.#contendedRoundsLeft - 1);
-    if (isPaused || outcomes.some(({ wasLost }) => wasLost)) this.#watch.doubt();
+    if (isPaused || outcomes.some(({ wasResponseLost: wasLost }) => wasLost)) this.#watch.invalidate();
     for (const job of takenJobs) this.#handOut(job);
     this.#expectsJob = false;
-    if (takenJobs.length > 0) return this.#watch.won();
+    if (takenJobs.length > 0) return this.#watch.recordWonRace();
     for (const outcome of outcomes) if ("error" in outcome) throw outcome.error;
-    if (!isPaused) this.#watch.lost();
+    if (!isPaused) this.#watch.recordLostRace();
   }
 
   #handOut(job: Job): void {

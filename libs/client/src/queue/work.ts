@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setMaxListeners } from "node:events";
 import { type Timer, backOffMs } from "@quorate/base";
-import { FirstAbort } from "../calls/abort";
+import { CombinedSignal } from "../calls/abort";
 import { delay } from "../calls/repeat";
 import type { ClientSpan } from "../calls/client-spans";
 import { QuorateError } from "../errors";
@@ -9,12 +9,12 @@ import type { Job } from "./job";
 import { decodePayload } from "./payloads";
 import type { QueueContext } from "./queue-context";
 import { describeThrown } from "./reason";
-import type { Takers } from "./takers";
-import { AMOUNT, callback, DELAY, POSITIVE_MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
+import type { JobDispatcher } from "./takers";
+import { POSITIVE_INTEGER, callback, DELAY, POSITIVE_MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
 
 export const WORK_OPTIONS = {
   /** The jobs that are worked on at once. Default: 1. */
-  concurrency: AMOUNT,
+  concurrency: POSITIVE_INTEGER,
   /** Stops taking jobs. `work` resolves when each job that it took is finished or released. */
   signal: SIGNAL,
   /** The milliseconds that a handler may take. Then `job.lost` is aborted, and the attempt has failed. Default: no limit. */
@@ -40,7 +40,7 @@ const PENDING_RETRIES_MAX = 100;
 export async function work(
   handler: (job: Job) => unknown,
   options: WorkOptions,
-  dispatcher: Takers,
+  dispatcher: JobDispatcher,
   context: QueueContext,
 ): Promise<void> {
   const { clock, keys, looseEnds, ttlSeconds, schema } = context;
@@ -59,7 +59,7 @@ export async function work(
       ? DEFAULT_BACK_OFF
       : { firstMs: Math.max(0, retryDelayMs), maxMs: CUSTOM_RETRY_DELAY_MS_MAX };
   const failed = new AbortController();
-  using stop = new FirstAbort(signal === undefined ? [failed.signal] : [failed.signal, signal]);
+  using stop = new CombinedSignal(signal === undefined ? [failed.signal] : [failed.signal, signal]);
   setMaxListeners(0, stop.signal);
   const pendingRetries = new Set<Promise<void>>();
 
@@ -68,7 +68,7 @@ export async function work(
     const endAttempt = (ms: number): Promise<boolean> =>
       job.isOutage(error) ? job.excuse(ms) : job.fail(error, ms);
     if (await endAttempt(delayMs)) return;
-    using interrupted = new FirstAbort([stop.signal, job.lost]);
+    using interrupted = new CombinedSignal([stop.signal, job.lost]);
     await delay(clock, delayMs, interrupted.signal).catch(() => undefined);
     await endAttempt(0);
   }
@@ -117,7 +117,7 @@ export async function work(
           const span = job.startRun();
           return (span?.around(() => workOn(job, span)) ?? workOn(job)).finally(() => {
             span?.end(job.errorType);
-            dispatcher.workedOn(job);
+            dispatcher.onJobHandled(job);
           });
         });
       }

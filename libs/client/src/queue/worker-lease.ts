@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
 import type { Timer } from "@quorate/base";
-import { clientClosed, QuorateError } from "../errors";
+import { clientClosedError, QuorateError } from "../errors";
 import type { Lease } from "../kv/lease";
 import type { QueueContext } from "./queue-context";
 
@@ -83,7 +83,7 @@ export class WorkerLease implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    this.end(clientClosed());
+    this.end(clientClosedError());
     return Promise.resolve();
   }
 

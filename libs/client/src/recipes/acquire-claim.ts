@@ -1,14 +1,14 @@
-import { cancelled } from "../errors";
+import { cancelledError } from "../errors";
 import { toBytes, copyIfBytes, type Bytes } from "../values/bytes";
-import { FirstAbort, withDeadline } from "../calls/abort";
-import { repeat } from "../calls/repeat";
+import { CombinedSignal, withDeadline } from "../calls/abort";
+import { retryWithBackoff } from "../calls/repeat";
 import type { Lease } from "../kv/lease";
 import { ClaimLostError, type ClaimFields } from "./claim";
 import type { ClaimLease, ClaimOptions, ClaimSource, ClaimStart } from "./claim-source";
 import { ContenderQueue } from "./contender-queue";
 import type { RecipeDependencies, RecipeOptions } from "./recipe-dependencies";
 import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
-import { RepeatingStore } from "./repeating-store";
+import { RetryingStore } from "./repeating-store";
 import { CallDeclaration } from "../calls/options";
 
 const DEFAULT_TTL_SECONDS = 10;
@@ -51,7 +51,7 @@ async function acquire(
 ): Promise<ClaimFields | undefined> {
   const source = dependencies.claims ?? new LeasePerClaim(dependencies);
   const { lease, keySuffix, store } = await source.start({ name, ttlSeconds, signal });
-  using giveUp = new FirstAbort(signal === undefined ? [lease.lost] : [lease.lost, signal]);
+  using giveUp = new CombinedSignal(signal === undefined ? [lease.lost] : [lease.lost, signal]);
   const queue = new ContenderQueue(name, store(giveUp.signal), keySuffix);
   try {
     const joined = await queue.join(lease.id, value);
@@ -73,7 +73,7 @@ async function acquire(
         cause: lease.lost.reason,
       });
     }
-    throw signal?.aborted === true ? cancelled(signal) : error;
+    throw signal?.aborted === true ? cancelledError(signal) : error;
   }
 }
 
@@ -99,11 +99,11 @@ class LeasePerClaim implements ClaimSource {
     const { client, clock } = this.dependencies;
     // It is safe to repeat: a lease whose response was lost has no keys and expires.
     const grant = (): Promise<Lease> => client.lease(ttlSeconds, { signal });
-    const lease = await repeat(grant, { clock, signal, retryForMs: GRANT_RETRY_MS });
+    const lease = await retryWithBackoff(grant, { clock, signal, retryForMs: GRANT_RETRY_MS });
     return {
       lease,
       keySuffix: "",
-      store: (giveUp) => new RepeatingStore(giveUp, this.dependencies),
+      store: (giveUp) => new RetryingStore(giveUp, this.dependencies),
     };
   }
 }

@@ -5,7 +5,7 @@ import type { Condition } from "../kv/transaction";
 import type { ClaimLease } from "./claim-source";
 import { isQueued } from "./contender-queue";
 import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";
-import { RepeatingStore } from "./repeating-store";
+import { RetryingStore } from "./repeating-store";
 import { JsonError, toJsonValue } from "../json";
 
 /** A lock, leadership or job was lost, or lost before it was acquired. The `lost` signal has it as its reason. */
@@ -60,7 +60,7 @@ export class Claim implements AsyncDisposable {
     this.#keySpace = dependencies.keySpace;
     const leaseLost = (): void => void this.lose("its lease is lost", this.lease.lost.reason);
     this.lease.lost.addEventListener("abort", leaseLost, { once: true, signal: this.#ended.signal });
-    this.#untilDeleted(new RepeatingStore(this.#ended.signal, dependencies)).then(
+    this.#untilDeleted(new RetryingStore(this.#ended.signal, dependencies)).then(
       () => this.lose("its key was deleted"),
       (cause: unknown) => this.lose("its key cannot be watched any more", cause),
     );
@@ -129,7 +129,7 @@ export class Claim implements AsyncDisposable {
     return error;
   }
 
-  async #untilDeleted(store: RepeatingStore): Promise<void> {
+  async #untilDeleted(store: RetryingStore): Promise<void> {
     let { revision } = this;
     while (!(await store.untilDeleted([this.key], revision + 1))) {
       // The history was compacted, so only a read can tell whether the key still exists.

@@ -55,7 +55,7 @@ export function isQueued({ key, createRevision }: Omit<Contender, "lease">): Con
 }
 
 /** Returns the transaction that changes a contender's value, if it still is in the queue. */
-export function valueChange(contender: Contender, value: Bytes): TransactionPlan {
+export function proclaimPlan(contender: Contender, value: Bytes): TransactionPlan {
   const put = operation.put(contender.key, value, { lease: contender.lease });
   return { conditions: [isQueued(contender)], then: [put], otherwise: [] };
 }

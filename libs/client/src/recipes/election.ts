@@ -2,15 +2,15 @@ import { QuorateError } from "../errors";
 import { copyIfBytes, type Bytes } from "../values/bytes";
 import type { KeyValue } from "../values/key-value";
 import { PLAIN_CALL, type CallOptions } from "../calls/pending-call";
-import { repeat } from "../calls/repeat";
+import { retryWithBackoff } from "../calls/repeat";
 import { acquireClaim } from "./acquire-claim";
 import { Claim } from "./claim";
-import { contenderKeys, FIRST_CONTENDER, valueChange } from "./contender-queue";
+import { contenderKeys, FIRST_CONTENDER, proclaimPlan } from "./contender-queue";
 import { isContender, readContenders, type Contenders } from "./contenders";
 import { leaderEvents, type LeaderEvent, type LeaderEventSource } from "./leader-events";
 import type { RecipeDependencies, RecipeOptions } from "./recipe-dependencies";
 import type { WaitOptions } from "../calls/wait-options";
-import { commit } from "./repeating-store";
+import { commitPlan } from "./repeating-store";
 import { callback, CallDeclaration, SIGNAL, type OptionsOf } from "../calls/options";
 
 export const OBSERVE_OPTIONS = {
@@ -69,7 +69,7 @@ export class Election {
     const keys = contenderKeys(this.#name);
     const source: LeaderEventSource<LeaderEvent> = {
       first: async () => {
-        const { header, keyValues } = await repeat(() => this.#readFirstContender({ signal }), { clock, signal });
+        const { header, keyValues } = await retryWithBackoff(() => this.#readFirstContender({ signal }), { clock, signal });
         const [keyValue] = keyValues;
         return {
           revision: header.revision,
@@ -107,7 +107,7 @@ export class Leadership extends Claim {
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
     const contender = { key: this.key, createRevision: this.fencingToken, lease: this.leaseId };
-    const { succeeded } = await commit(this.client, valueChange(contender, value), options);
+    const { succeeded } = await commitPlan(this.client, proclaimPlan(contender, value), options);
     if (!succeeded) throw this.lose("its key was deleted");
   }
 

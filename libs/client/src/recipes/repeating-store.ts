@@ -1,7 +1,7 @@
-import { cancelled, clientClosed } from "../errors";
+import { cancelledError, clientClosedError } from "../errors";
 import { exactly, type KeyRange } from "../values/key-range";
 import type { CallOptions } from "../calls/pending-call";
-import { repeat } from "../calls/repeat";
+import { retryWithBackoff } from "../calls/repeat";
 import type { TransactionResult } from "../values/results";
 import type { TransactionPlan } from "../kv/transaction";
 import { WatchCompactedError } from "../watch/watch";
@@ -10,7 +10,7 @@ import { readContenders, type Contenders } from "./contenders";
 import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";
 
 /** Retries a contender's calls while the cluster is unavailable, until the signal is aborted. That is safe for writes too: a contender's key has a lease of its own, so a second attempt finds the key of the first. */
-export class RepeatingStore implements ContenderStore {
+export class RetryingStore implements ContenderStore {
   constructor(
     private readonly signal: AbortSignal,
     private readonly dependencies: RecipeDependencies,
@@ -19,7 +19,7 @@ export class RepeatingStore implements ContenderStore {
   write(plan: TransactionPlan): Promise<TransactionResult> {
     const { client, clock } = this.dependencies;
     const { signal } = this;
-    return repeat(() => commit(client, plan, { signal }), { clock, signal });
+    return retryWithBackoff(() => commitPlan(client, plan, { signal }), { clock, signal });
   }
 
   read(plan: TransactionPlan): Promise<TransactionResult> {
@@ -29,7 +29,7 @@ export class RepeatingStore implements ContenderStore {
   contenders(keys: KeyRange): Promise<Contenders> {
     const { client, clock } = this.dependencies;
     const { signal } = this;
-    return repeat(() => readContenders(client, keys, { signal }), { clock, signal });
+    return retryWithBackoff(() => readContenders(client, keys, { signal }), { clock, signal });
   }
 
   /**
@@ -49,12 +49,12 @@ export class RepeatingStore implements ContenderStore {
       if (error instanceof WatchCompactedError) return false;
       throw error;
     }
-    if (signal.aborted) throw cancelled(signal);
-    throw clientClosed();
+    if (signal.aborted) throw cancelledError(signal);
+    throw clientClosedError();
   }
 }
 
-export function commit(
+export function commitPlan(
   client: RecipeClient,
   plan: TransactionPlan,
   options: CallOptions,

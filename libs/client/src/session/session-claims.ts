@@ -2,8 +2,8 @@ import type { Lease } from "../kv/lease";
 import type { ClaimLease, ClaimOptions, ClaimSource, ClaimStart } from "../recipes/claim-source";
 import { ContenderQueue } from "../recipes/contender-queue";
 import type { RecipeDependencies } from "../recipes/recipe-dependencies";
-import { RepeatingStore } from "../recipes/repeating-store";
-import { repeat } from "../calls/repeat";
+import { RetryingStore } from "../recipes/repeating-store";
+import { retryWithBackoff } from "../calls/repeat";
 import type { TransactionResult } from "../values/results";
 import { operation, type TransactionPlan } from "../kv/transaction";
 import { commitWithKnownOutcome, type CommitDependencies, type CommitOptions } from "../transact/commit-with-known-outcome";
@@ -18,15 +18,15 @@ export class SessionClaims implements ClaimSource {
   constructor(
     private readonly lease: Lease,
     /** Aborted when the session is lost or closed. */
-    private readonly over: AbortSignal,
+    private readonly ended: AbortSignal,
     private readonly dependencies: SessionDependencies,
   ) {}
 
   start({ name }: ClaimOptions): Promise<ClaimStart> {
-    const { lease, over, dependencies } = this;
+    const { lease, ended: over, dependencies } = this;
     this.#claimCount += 1;
     const keySuffix = `-${this.#claimCount}`;
-    const key = new ContenderQueue(name, new RepeatingStore(over, dependencies), keySuffix).keyOf(lease.id);
+    const key = new ContenderQueue(name, new RetryingStore(over, dependencies), keySuffix).keyOf(lease.id);
     const shared = new SessionLeaseShare(key, lease, over, dependencies);
     const store = (signal: AbortSignal): SessionStore => new SessionStore(signal, shared, dependencies);
     return Promise.resolve({ lease: shared, keySuffix, store });
@@ -76,15 +76,15 @@ class SessionLeaseShare implements ClaimLease {
     const { client, clock } = this.dependencies;
     await this.#pendingWrite;
     const deletion = client.txn().then(operation.delete(this.key));
-    await repeat(() => deletion.commit({ signal: this.lost }), { clock, signal: this.lost });
+    await retryWithBackoff(() => deletion.commit({ signal: this.lost }), { clock, signal: this.lost });
   }
 
   async #commitUntilResponse(plan: TransactionPlan): Promise<TransactionResult> {
     const { clock } = this.dependencies;
-    const options: CommitOptions = { signal: this.lost, decideMs: Infinity };
+    const options: CommitOptions = { signal: this.lost, resolveTimeoutMs: Infinity };
     for (;;) {
       // If the outcome stays unknown, the commit marker has expired, so the transaction can't take effect any more.
-      const decision = await repeat(() => commitWithKnownOutcome(plan, options, this.dependencies), {
+      const decision = await retryWithBackoff(() => commitWithKnownOutcome(plan, options, this.dependencies), {
         clock,
         signal: this.lost,
       });
@@ -94,7 +94,7 @@ class SessionLeaseShare implements ClaimLease {
 }
 
 /** A store that writes with the session's lease. A contender that gives up doesn't wait for the outcome of its write. */
-class SessionStore extends RepeatingStore {
+class SessionStore extends RetryingStore {
   constructor(
     private readonly giveUp: AbortSignal,
     private readonly lease: SessionLeaseShare,

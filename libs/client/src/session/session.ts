@@ -5,9 +5,9 @@ import { Election } from "../recipes/election";
 import { Mutex } from "../recipes/mutex";
 import type { RecipeDependencies } from "../recipes/recipe-dependencies";
 import { SessionClaims, type SessionDependencies } from "./session-claims";
-import { withoutOptions } from "../calls/options";
+import { rejectOptions } from "../calls/options";
 
-const checkRecipeOptions = withoutOptions("a lock or an election of a session", {
+const checkRecipeOptions = rejectOptions("a lock or an election of a session", {
   ttlSeconds: "Give it to session.",
 });
 

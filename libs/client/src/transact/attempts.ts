@@ -1,13 +1,13 @@
 import { binaryString, type Timer, backOffMs } from "@quorate/base";
-import { cancelled, QuorateError } from "../errors";
+import { cancelledError, QuorateError } from "../errors";
 import { exactly, type KeyRange } from "../values/key-range";
 import type { RangeResult, ResponseHeader } from "../values/results";
 import type { CallOptions } from "../calls/pending-call";
 import { untilAborted } from "../calls/abort";
 import { isRefusal } from "../calls/refusals";
-import { isTemporary, repeat } from "../calls/repeat";
+import { isTemporary, retryWithBackoff } from "../calls/repeat";
 import type { Admission } from "../policy/admission";
-import { step } from "../policy/retries";
+import { stepOptions } from "../policy/retries";
 import { mayBeDueToLease, type ExpiringLeases } from "../kv/expiring-leases";
 import type { KeySpace } from "../kv/key-space";
 import type { RangeOptions } from "../kv/requests";
@@ -21,9 +21,9 @@ import {
 import type { Contention } from "./contention";
 import type { KeyQueues, KeyTicket } from "./key-turns";
 import { Reservation, type ReservationKeys } from "./reservation";
-import { Forecast, SentWrite } from "./sent-write";
+import { SpeculativeRead, InFlightWrite } from "./sent-write";
 import type { Sharing } from "./shared-commits";
-import { outside, TransactionScope, type Transaction } from "./transaction-scope";
+import { withAbsoluteKey, TransactionScope, type Transaction } from "./transaction-scope";
 
 export interface TransactDependencies extends CommitDependencies {
   /** The client that has the connection. It sees the keys of all namespaces. */
@@ -76,7 +76,7 @@ const HEAD_OF_QUEUE_MS_MAX = 1000;
 const SPECULATION_PAUSE_CALLS = 32;
 
 /** The attempts of one call of `transact`. */
-export class Attempts<T> {
+export class TransactionAttempts<T> {
   /** `undefined` if the transaction is too large for the steps of a reservation. */
   #reservation: Reservation | undefined = new Reservation();
   #attemptCount = 0;
@@ -93,7 +93,7 @@ export class Attempts<T> {
   #headOfQueueTimer: Timer | undefined;
   #compactionError: QuorateError | undefined;
   /** Set if the function runs speculatively, on the result of a commit that was still in flight. */
-  #speculation: Forecast | undefined;
+  #speculation: SpeculativeRead | undefined;
 
   constructor(
     private readonly run: TransactionFunction<T>,
@@ -115,10 +115,10 @@ export class Attempts<T> {
       const result = await this.#attempt(isLast);
       if (result !== undefined) return result;
       // A wrong speculation is no conflict with another client, so the call neither backs off nor loses its position in the queue.
-      const { line: queueKey, keyValue, wasRevisionNeeded } = this.#speculation!;
-      keyQueues.slowDown(queueKey, wasRevisionNeeded ? SPECULATION_PAUSE_CALLS : 1);
-      if (signal?.aborted === true) throw cancelled(signal);
-      if (clock.now() >= ticket.end) return { kind: "conflict", pauseMs: 0, keys: [keyValue.keyText] };
+      const { queueKey, keyValue, wasRevisionNeeded } = this.#speculation!;
+      keyQueues.pausePipelining(queueKey, wasRevisionNeeded ? SPECULATION_PAUSE_CALLS : 1);
+      if (signal?.aborted === true) throw cancelledError(signal);
+      if (clock.now() >= ticket.deadline) return { kind: "conflict", pauseMs: 0, keys: [keyValue.keyText] };
     }
   }
 
@@ -183,14 +183,14 @@ export class Attempts<T> {
     const check = this.dependencies.client
       .txn()
       .if(...scope.plan.conditions)
-      .then(outside(operation.get(speculation.keyValue.key, { countOnly: true })));
-    const response = await check.commit({ ...step(), signal: this.options.signal }).catch(() => undefined);
+      .then(withAbsoluteKey(operation.get(speculation.keyValue.key, { countOnly: true })));
+    const response = await check.commit({ ...stepOptions(), signal: this.options.signal }).catch(() => undefined);
     if (response?.succeeded === true) scope.header = response.header;
     return response?.succeeded === true;
   }
 
   /** Waits for the write that a speculative read depends on. Its revision then becomes that of the function's reads. */
-  async #confirm(scope: TransactionScope, speculation: Forecast): Promise<boolean> {
+  async #confirm(scope: TransactionScope, speculation: SpeculativeRead): Promise<boolean> {
     scope.header = await speculation.confirmed(this.options.signal);
     return scope.header !== undefined;
   }
@@ -200,7 +200,7 @@ export class Attempts<T> {
     const { ticket } = this.options;
     this.#startedAt = clock.now();
     if (!ticket.isQueued) return;
-    this.#headOfQueueTimer = clock.setTimer(HEAD_OF_QUEUE_MS_MAX + 2 * this.#functionMs, () => ticket.pass());
+    this.#headOfQueueTimer = clock.setTimer(HEAD_OF_QUEUE_MS_MAX + 2 * this.#functionMs, () => ticket.release());
   }
 
   /** Performs a read of the function. Only the very first read waits in the key's queue: after it, the function has seen a state that waiting would make stale. */
@@ -211,24 +211,24 @@ export class Attempts<T> {
     limit: number,
   ): Promise<RangeResult> {
     if (this.#speculation !== undefined) {
-      if (!(await this.#confirm(scope, this.#speculation))) throw Forecast.stop();
+      if (!(await this.#confirm(scope, this.#speculation))) throw SpeculativeRead.abortError();
       return this.#read(range, scope.header!.revision, limit);
     }
-    if (revision !== 0 || this.#attemptCount > 1 || scope.isOver) return this.#read(range, revision, limit);
+    if (revision !== 0 || this.#attemptCount > 1 || scope.hasEnded) return this.#read(range, revision, limit);
     const { keyQueues } = this.dependencies;
     const key = this.#rangeId(range);
     if (!keyQueues.isBusy(key)) {
       const result = await this.#read(range, revision, limit);
       await keyQueues.letFirstReaderRun(key);
       // The function may have thrown meanwhile. Then don't join the queue, because nobody would leave it.
-      if (!keyQueues.isBusy(key) || scope.isOver) return result;
+      if (!keyQueues.isBusy(key) || scope.hasEnded) return result;
     }
     this.#headOfQueueTimer?.cancel();
     const inFlightWrite = await this.options.ticket.waitToRead(key);
-    if (scope.isOver) return this.#read(range, revision, limit);
+    if (scope.hasEnded) return this.#read(range, revision, limit);
     this.#startFunctionTimer();
     if (inFlightWrite === undefined) return this.#read(range, revision, limit);
-    this.#speculation = new Forecast(key, range.start, inFlightWrite);
+    this.#speculation = new SpeculativeRead(key, range.start, inFlightWrite);
     return this.#speculation.result;
   }
 
@@ -242,10 +242,10 @@ export class Attempts<T> {
         revision,
         limit: limit === 0 ? Infinity : limit,
         signal,
-        ...step(attempts, ticket.end - clock.now()),
+        ...stepOptions(attempts, ticket.deadline - clock.now()),
       });
     try {
-      return await repeat(attempt, { clock, signal, retryForMs: ticket.end - clock.now() });
+      return await retryWithBackoff(attempt, { clock, signal, retryForMs: ticket.deadline - clock.now() });
     } catch (error) {
       if (error instanceof QuorateError && error.code === "OUT_OF_RANGE") this.#compactionError = error;
       throw error;
@@ -262,7 +262,7 @@ export class Attempts<T> {
     const names = (ranges: readonly KeyRange[]): string[] => ranges.map((range) => this.#rangeId(range));
     const keys = { read: names(read), changed: names(changed) };
     const speculation = this.#speculation;
-    const isPipelined = speculation !== undefined && keys.changed.length === 1 && keys.changed[0] === speculation.line;
+    const isPipelined = speculation !== undefined && keys.changed.length === 1 && keys.changed[0] === speculation.queueKey;
     if (speculation !== undefined && !isPipelined && !(await this.#confirm(scope, speculation))) return undefined;
     const othersWentFirst = !isPipelined && (await this.options.ticket.waitToWrite(keys.changed));
     // Attach leases only at the head of the queue. Otherwise the other calls on the key would all read it while this one waits for a grant.
@@ -284,8 +284,8 @@ export class Attempts<T> {
     if (isPipelined) return undefined;
     if (decision.kind !== "answered")
       return { kind: "conflict", pauseMs: this.#failurePauseMs(), keys: scope.keysRead };
-    for (const key of keys.changed) this.dependencies.keyQueues.slowDown(key, 1);
-    const reservedMs = this.#reservation?.failed(decision.result) ?? 0;
+    for (const key of keys.changed) this.dependencies.keyQueues.pausePipelining(key, 1);
+    const reservedMs = this.#reservation?.onConflict(decision.result) ?? 0;
     if (reservedMs > 0) contention.isLow = false;
     // Without a read, only an assumed condition can have failed, and no pause helps with that.
     const skipsBackoff = othersWentFirst || read.length === 0 || this.#reservation?.isHeld === true;
@@ -299,10 +299,10 @@ export class Attempts<T> {
   }
 
   /** Finds the revision of a key that was read speculatively, because the function may have returned it. The preceding call may have ended without learning that revision. */
-  async #findRevision(speculation: Forecast, { revision }: ResponseHeader): Promise<void> {
+  async #findRevision(speculation: SpeculativeRead, { revision }: ResponseHeader): Promise<void> {
     if ((await speculation.confirmed(this.options.signal)) !== undefined) return;
     const { keyValues } = await this.#read(exactly(speculation.keyValue.key), revision - 1, 0);
-    speculation.foundRevision = keyValues[0]?.modRevision;
+    speculation.readBackRevision = keyValues[0]?.modRevision;
   }
 
   #commitShared(scope: TransactionScope): Promise<Decision | undefined> | undefined {
@@ -327,14 +327,14 @@ export class Attempts<T> {
     const [changed, ...others] = ranges;
     const change =
       changed && changed.end === undefined && others.length === 0 ? scope.changeOf(changed.start) : undefined;
-    let inFlightWrite: SentWrite | undefined;
+    let inFlightWrite: InFlightWrite | undefined;
     const buildPlan: PlanBuilder = (marker, proof) => {
       const conditions = this.#speculation?.conditions;
       const plan = conditions === undefined ? scope.plan : scope.writesIf(conditions);
       inFlightWrite?.ended(undefined);
-      inFlightWrite = change && new SentWrite(change, proof);
-      if (inFlightWrite !== undefined) ticket.sent(keys.changed[0]!, inFlightWrite);
-      return reservation?.around(plan, keys, marker, reserveMs) ?? plan;
+      inFlightWrite = change && new InFlightWrite(change, proof);
+      if (inFlightWrite !== undefined) ticket.setInFlightWrite(keys.changed[0]!, inFlightWrite);
+      return reservation?.wrapPlan(plan, keys, marker, reserveMs) ?? plan;
     };
     let header: ResponseHeader | undefined;
     try {
@@ -350,7 +350,7 @@ export class Attempts<T> {
       this.#reservation = undefined;
     } finally {
       inFlightWrite?.ended(header);
-      if (inFlightWrite !== undefined && header === undefined) ticket.sent(keys.changed[0]!, undefined);
+      if (inFlightWrite !== undefined && header === undefined) ticket.setInFlightWrite(keys.changed[0]!, undefined);
     }
     return this.#commit(scope, keys, ranges);
   }
@@ -364,7 +364,7 @@ export class Attempts<T> {
     contention.isLow = false;
     const commits = CONFLICT_BACKOFF_COMMITS[this.#backoffCount] ?? CONFLICT_BACKOFF_COMMITS.at(-1)!;
     this.#backoffCount += 1;
-    const remainingMs = this.options.ticket.end - this.dependencies.clock.now();
+    const remainingMs = this.options.ticket.deadline - this.dependencies.clock.now();
     return Math.max(0, Math.min(commits * this.#commitMs, CONFLICT_BACKOFF_MS_MAX, remainingMs / 4)) * this.#jitter();
   }
 

@@ -24,8 +24,8 @@ import { QuorateError } from "../errors";
 import type { KeyValue } from "../values/key-value";
 import type { CallOptions } from "../calls/pending-call";
 import { withDeadline } from "../calls/abort";
-import { repeat } from "../calls/repeat";
-import { step } from "../policy/retries";
+import { retryWithBackoff } from "../calls/repeat";
+import { stepOptions } from "../policy/retries";
 import type { OperationResult, ResponseHeader, TransactionResult } from "../values/results";
 import {
   compare,
@@ -36,7 +36,7 @@ import {
   type TransactionPlan,
 } from "../kv/transaction";
 import type { WatchEvent, WatchOptions } from "../watch/watch";
-import { isDenial, type Marker, type Markers } from "./markers";
+import { isPermissionDenied, type Marker, type Markers } from "./markers";
 
 /** The client's calls that `commitWithKnownOutcome` makes. */
 export interface CommitClient {
@@ -66,7 +66,7 @@ export interface CommitOptions extends Pick<CallOptions, "signal"> {
   /** Which attempt of its operation this is: see `stepOptions`. Default: the first. */
   readonly attempts?: number;
   /** How many milliseconds to spend on finding the outcome of a transaction whose response was lost. Default: 20,000. After a minute the marker has expired: it is still unknown whether the transaction took effect, but it can't do so any more. */
-  readonly decideMs?: number | undefined;
+  readonly resolveTimeoutMs?: number | undefined;
   /** Called if the response is lost. Returns the signal that ends the search for the outcome. Default: `signal` ends that too. */
   readonly unanswered?: () => AbortSignal;
 }
@@ -102,7 +102,7 @@ export async function commitWithKnownOutcome(
       .if(...plan.conditions, isUnchanged)
       .then(...plan.then, put(attemptId))
       .else(...plan.otherwise, get)
-      .commit({ ...step(options.attempts), signal: options.signal });
+      .commit({ ...stepOptions(options.attempts), signal: options.signal });
     const result = { ...response, results: response.results.slice(0, -1) };
     if (response.succeeded) marker.revision = response.revision;
     else if ((lastReadKey(response)?.modRevision ?? 0) !== marker.revision) {
@@ -118,7 +118,7 @@ export async function commitWithKnownOutcome(
     if (error.code === "NOT_FOUND") markers.deleted(marker);
     else {
       markers.giveBack(marker);
-      if (!isDenial(error)) throw error;
+      if (!isPermissionDenied(error)) throw error;
       await moveMarkers(error, marker, options, dependencies);
     }
     if (isRetry) throw error;
@@ -138,7 +138,7 @@ async function moveMarkers(
   { markers }: CommitDependencies,
 ): Promise<void> {
   for (const prefix of new Set([marker.prefix, ...markers.prefixes])) {
-    if (!(await markers.mayUse(prefix, { ...step(attempts), signal }))) continue;
+    if (!(await markers.mayUse(prefix, { ...stepOptions(attempts), signal }))) continue;
     if (prefix === marker.prefix) throw denial;
     return markers.moveTo(prefix);
   }
@@ -157,7 +157,7 @@ async function resolveUnknownOutcome(
   dependencies: CommitDependencies,
 ): Promise<Decision> {
   const { client, markers, clock } = dependencies;
-  const { decideMs = DEFAULT_RESOLVE_TIMEOUT_MS } = options;
+  const { resolveTimeoutMs: decideMs = DEFAULT_RESOLVE_TIMEOUT_MS } = options;
   const signal = options.unanswered?.() ?? options.signal;
   const { isUnchanged, put, get } = markerOperations(marker);
   const fenceValue = `not ${attemptId}`;
@@ -165,8 +165,8 @@ async function resolveUnknownOutcome(
   let response: TransactionResult;
   try {
     const commit = (attempts: number): Promise<TransactionResult> =>
-      fence.commit({ ...step(attempts), signal });
-    response = await repeat(commit, { clock, signal, retryForMs: decideMs });
+      fence.commit({ ...stepOptions(attempts), signal });
+    response = await retryWithBackoff(commit, { clock, signal, retryForMs: decideMs });
   } catch {
     throw cause;
   }

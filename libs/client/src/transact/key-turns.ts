@@ -1,6 +1,6 @@
 import { maxOf, type Clock, type Scheduler, type Timer } from "@quorate/base";
 import { untilAborted } from "../calls/abort";
-import type { SentWrite } from "./sent-write";
+import type { InFlightWrite } from "./sent-write";
 
 /** One call's entry in the queues of its keys. */
 interface KeyWaiter {
@@ -8,9 +8,9 @@ interface KeyWaiter {
   /** True if the call has only read its key so far, and may never write it. */
   isReader: boolean;
   /** Set while the call's commit is in flight, so that the next call may run speculatively on its result. */
-  sent: SentWrite | undefined;
+  inFlightWrite: InFlightWrite | undefined;
   /** See {@link KeyTicketOptions.maySpeculate}. */
-  readonly mayFollow: boolean;
+  readonly maySpeculate: boolean;
   /** Called when the waiter may proceed, or is removed from its queues. */
   wake: () => void;
 }
@@ -47,22 +47,22 @@ export class KeyQueues {
   }
 
   /** Returns the in-flight write on whose result a waiter may run now, if there is one. */
-  sentBefore(waiter: KeyWaiter, key: string): SentWrite | undefined {
+  precedingWrite(waiter: KeyWaiter, key: string): InFlightWrite | undefined {
     const queue = this.#queues.get(key);
     const next = queue && nextWaiter(queue);
-    return next?.waiter === waiter && waiter.mayFollow ? next.behind : undefined;
+    return next?.waiter === waiter && waiter.maySpeculate ? next.precedingWrite : undefined;
   }
 
   /** Wakes the next waiter of a key's queue, if it may proceed. */
   advance(key: string): void {
     const queue = this.#queues.get(key);
-    const { waiter, behind } = (queue && nextWaiter(queue)) ?? {};
+    const { waiter, precedingWrite: behind } = (queue && nextWaiter(queue)) ?? {};
     if (waiter === undefined) return;
-    if (behind === undefined ? this.isFirst(waiter) : waiter.isReader && waiter.mayFollow) waiter.wake();
+    if (behind === undefined ? this.isFirst(waiter) : waiter.isReader && waiter.maySpeculate) waiter.wake();
   }
 
   /** Turns pipelining off for a key until this many commits have succeeded. */
-  slowDown(key: string, successes: number): void {
+  pausePipelining(key: string, successes: number): void {
     const queue = this.#queues.get(key);
     if (queue !== undefined) queue.window = Math.min(queue.window, 1 - successes);
   }
@@ -74,7 +74,7 @@ export class KeyQueues {
     this.#justRead.add(key);
   }
 
-  moved(waiter: KeyWaiter, now: number): void {
+  recordWrite(waiter: KeyWaiter, now: number): void {
     for (const key of waiter.keys) {
       const queue = this.#queues.get(key)!;
       queue.lastWriteAt = now;
@@ -82,7 +82,7 @@ export class KeyQueues {
     }
   }
 
-  lastMove(waiter: KeyWaiter): number {
+  lastWriteTime(waiter: KeyWaiter): number {
     return maxOf([...waiter.keys].map((key) => this.#queues.get(key)!.lastWriteAt));
   }
 
@@ -117,9 +117,9 @@ export interface KeyTicketOptions {
   readonly timeoutMsMax: number;
   readonly signal: AbortSignal | undefined;
   /** Called when the call has to wait for others. */
-  readonly waits: () => void;
+  readonly onWait: () => void;
   /** Whether the function may run on the result of a commit that is still in flight. It runs again if that commit fails. */
-  readonly mayFollow: boolean;
+  readonly maySpeculate: boolean;
 }
 
 /** One call's position in the queues of its keys. Disposing of it lets the next call proceed. */
@@ -132,15 +132,15 @@ export class KeyTicket implements Disposable {
     private readonly options: KeyTicketOptions,
     private readonly dependencies: { readonly keyQueues: KeyQueues; readonly clock: Clock },
   ) {
-    const { mayFollow: maySpeculate } = options;
-    this.#waiter = { keys: new Set(), isReader: false, sent: undefined, mayFollow: maySpeculate, wake: () => {} };
+    const { maySpeculate } = options;
+    this.#waiter = { keys: new Set(), isReader: false, inFlightWrite: undefined, maySpeculate, wake: () => {} };
     const now = dependencies.clock.now();
     this.#deadline = now + options.timeoutMs;
     this.#deadlineMax = now + options.timeoutMsMax;
   }
 
   /** The time after which the call starts no attempt and no read. */
-  get end(): number {
+  get deadline(): number {
     return this.#deadline;
   }
 
@@ -154,7 +154,7 @@ export class KeyTicket implements Disposable {
    * @returns The write on whose result the function is to run, in place of a read.
    * @throws {QuorateError} CANCELLED
    */
-  async waitToRead(key: string): Promise<SentWrite | undefined> {
+  async waitToRead(key: string): Promise<InFlightWrite | undefined> {
     const { keyQueues } = this.dependencies;
     const waiter = this.#waiter;
     this.#leaveAllBut([key]);
@@ -162,7 +162,7 @@ export class KeyTicket implements Disposable {
     keyQueues.join(waiter, key);
     // The commit that woke this waiter may have failed since.
     while (this.isQueued && !keyQueues.isFirst(waiter)) {
-      const sent = keyQueues.sentBefore(waiter, key);
+      const sent = keyQueues.precedingWrite(waiter, key);
       if (sent !== undefined) return sent;
       await this.#wait();
     }
@@ -170,8 +170,8 @@ export class KeyTicket implements Disposable {
   }
 
   /** Lets the next call in the queue of `key` run on the result of this call's commit. `undefined` means that the commit has failed. */
-  sent(key: string, write: SentWrite | undefined): void {
-    this.#waiter.sent = write;
+  setInFlightWrite(key: string, write: InFlightWrite | undefined): void {
+    this.#waiter.inFlightWrite = write;
     this.#waiter.isReader = false;
     this.dependencies.keyQueues.advance(key);
   }
@@ -187,7 +187,7 @@ export class KeyTicket implements Disposable {
     const waiter = this.#waiter;
     this.#leaveAllBut(keys);
     waiter.isReader = false;
-    if (keys.some((key) => !waiter.keys.has(key) && keyQueues.isBusy(key))) this.pass();
+    if (keys.some((key) => !waiter.keys.has(key) && keyQueues.isBusy(key))) this.release();
     for (const key of keys) keyQueues.join(waiter, key);
     if (keyQueues.isFirst(waiter)) return false;
     await this.#wait();
@@ -195,12 +195,12 @@ export class KeyTicket implements Disposable {
   }
 
   /** Records a successful write, which extends the timeouts of the calls that wait behind this one. */
-  wrote(): void {
-    this.dependencies.keyQueues.moved(this.#waiter, this.dependencies.clock.now());
+  recordWrite(): void {
+    this.dependencies.keyQueues.recordWrite(this.#waiter, this.dependencies.clock.now());
   }
 
   /** Leaves all queues, so that the next call can proceed. */
-  pass(): void {
+  release(): void {
     for (const key of [...this.#waiter.keys]) this.dependencies.keyQueues.leave(this.#waiter, key);
   }
 
@@ -222,18 +222,18 @@ export class KeyTicket implements Disposable {
 
   async #wait(): Promise<void> {
     const { clock, keyQueues } = this.dependencies;
-    const { timeoutMs, signal, waits: onWait } = this.options;
+    const { timeoutMs, signal, onWait } = this.options;
     onWait();
     const woken = new Promise<void>((resolve) => (this.#waiter.wake = resolve));
     const extendDeadline = (): void => {
-      this.#deadline = Math.min(this.#deadlineMax, Math.max(this.#deadline, keyQueues.lastMove(this.#waiter) + timeoutMs));
+      this.#deadline = Math.min(this.#deadlineMax, Math.max(this.#deadline, keyQueues.lastWriteTime(this.#waiter) + timeoutMs));
     };
     let timer: Timer | undefined;
     const check = (): void => {
       extendDeadline();
       const remainingMs = this.#deadline - clock.now();
       if (remainingMs > 0) return void (timer = clock.setTimer(remainingMs, check));
-      this.pass();
+      this.release();
       this.#waiter.wake();
     };
     check();
@@ -250,12 +250,12 @@ export class KeyTicket implements Disposable {
 function nextWaiter({
   waiters,
   window,
-}: KeyQueue): { readonly waiter: KeyWaiter; readonly behind: SentWrite | undefined } | undefined {
-  let behind: SentWrite | undefined;
+}: KeyQueue): { readonly waiter: KeyWaiter; readonly precedingWrite: InFlightWrite | undefined } | undefined {
+  let behind: InFlightWrite | undefined;
   let count = 0;
   for (const waiter of waiters) {
-    if (waiter.sent === undefined) return { waiter, behind };
-    behind = waiter.sent;
+    if (waiter.inFlightWrite === undefined) return { waiter, precedingWrite: behind };
+    behind = waiter.inFlightWrite;
     count = count + 1;
     if (count > window) break;
   }

@@ -1,9 +1,9 @@
 import type { Clock, Timer } from "@quorate/base";
 import { AccessError } from "../calls/access-error";
 import type { CallOptions } from "../calls/pending-call";
-import { repeat } from "../calls/repeat";
+import { retryWithBackoff } from "../calls/repeat";
 import { compare, operation, type TransactionBuilder } from "../kv/transaction";
-import { step } from "../policy/retries";
+import { stepOptions } from "../policy/retries";
 import type { LeaseGrant, LeaseRenewal, TransactionResult } from "../values/results";
 import { untilAborted } from "../calls/abort";
 
@@ -38,7 +38,7 @@ interface MarkerLease {
   endsAt: number;
   /** Markers that no transaction uses. */
   readonly free: Marker[];
-  made: number;
+  markerCount: number;
   /** The newest revision that the store is known to have reached. */
   revision: number;
 }
@@ -107,7 +107,7 @@ export class Markers {
       .commit(options);
     return probe.then(
       () => true,
-      (error: unknown) => (isDenial(error) ? false : Promise.reject(error as Error)),
+      (error: unknown) => (isPermissionDenied(error) ? false : Promise.reject(error as Error)),
     );
   }
 
@@ -118,10 +118,10 @@ export class Markers {
     const prefix = this.#usesSharedPrefix === true ? SHARED_PREFIX : this.prefixes[0];
     const marker = lease.free.pop();
     if (marker?.prefix === prefix) return marker;
-    lease.made += 1;
+    lease.markerCount += 1;
     const name = BigInt.asUintN(64, lease.id).toString(16);
     return {
-      key: `${prefix}${name}/${lease.made}`,
+      key: `${prefix}${name}/${lease.markerCount}`,
       prefix,
       lease: lease.id,
       since: lease.revision,
@@ -161,7 +161,7 @@ export class Markers {
     const lease = this.#lease;
     const sentAt = this.clock.now();
     if (this.#usableMs > REFRESH_AHEAD_MS) return;
-    if (lease?.made === 0) {
+    if (lease?.markerCount === 0) {
       const onHeader = ({ revision }: { readonly revision: number }): void =>
         void (lease.revision = revision);
       const { ttlSeconds } = await this.client().keepAliveOnce(lease.id, { onHeader });
@@ -181,18 +181,18 @@ export class Markers {
       // It is safe to repeat: a lease whose response was lost has no keys and expires.
       let revision = 0;
       const { id, ttlSeconds } = await this.client().grantLease(TTL_SECONDS, {
-        ...step(attempts),
+        ...stepOptions(attempts),
         onHeader: (header) => (revision = header.revision),
       });
       // Test the permission for the user's own prefix now. If a transaction were the first to try and its rejection were lost, nothing could tell its outcome.
       const [userPrefix] = this.prefixes;
-      if (userPrefix !== SHARED_PREFIX) this.#usesSharedPrefix ??= !(await this.mayUse(userPrefix, step(attempts)));
-      this.#lease = { id, endsAt: sentAt + ttlSeconds * 1000, free: [], made: 0, revision };
+      if (userPrefix !== SHARED_PREFIX) this.#usesSharedPrefix ??= !(await this.mayUse(userPrefix, stepOptions(attempts)));
+      this.#lease = { id, endsAt: sentAt + ttlSeconds * 1000, free: [], markerCount: 0, revision };
     };
-    await repeat(grant, { clock: this.clock, retryForMs: GRANT_RETRY_MS });
+    await retryWithBackoff(grant, { clock: this.clock, retryForMs: GRANT_RETRY_MS });
   }
 }
 
-export function isDenial(error: unknown): error is AccessError {
+export function isPermissionDenied(error: unknown): error is AccessError {
   return error instanceof AccessError && error.reason === "permission-denied";
 }

@@ -3,7 +3,7 @@ import { maxOf } from "@quorate/base";
 import { compare, operation, type Condition, type TransactionPlan } from "../kv/transaction";
 import type { TransactionResult } from "../values/results";
 import type { Marker } from "./markers";
-import { outside } from "./transaction-scope";
+import { withAbsoluteKey } from "./transaction-scope";
 
 /** The most keys of a call that it reserves, or whose reservations it respects. */
 const KEYS_MAX = 4;
@@ -37,7 +37,7 @@ export class Reservation {
    *
    * @param reserveMs Reserves the keys for so long if the commit fails and nobody else has reserved them.
    */
-  around(
+  wrapPlan(
     plan: TransactionPlan,
     { changed, read }: ReservationKeys,
     { prefix, lease }: Marker,
@@ -54,9 +54,9 @@ export class Reservation {
       otherwise.push(operation.txn({ conditions, then, otherwise: [] }));
     }
     return {
-      conditions: [...plan.conditions, ...respected.map((key) => outside(this.#isFree(key)))],
-      then: [...plan.then, ...this.#keysToDelete.map((key) => outside(operation.delete(key)))],
-      otherwise: otherwise.map(outside),
+      conditions: [...plan.conditions, ...respected.map((key) => withAbsoluteKey(this.#isFree(key)))],
+      then: [...plan.then, ...this.#keysToDelete.map((key) => withAbsoluteKey(operation.delete(key)))],
+      otherwise: otherwise.map(withAbsoluteKey),
     };
   }
 
@@ -65,7 +65,7 @@ export class Reservation {
    *
    * @returns The milliseconds that other calls have asked for.
    */
-  failed({ results, revision }: TransactionResult): number {
+  onConflict({ results, revision }: TransactionResult): number {
     const reservations = results.flatMap((result) => (result.kind === "range" ? result.keyValues : []));
     const newReservations = reservations.filter(({ modRevision }) => modRevision > this.#knownRevision);
     this.isHeld = results.some((result) => result.kind === "txn" && result.succeeded);

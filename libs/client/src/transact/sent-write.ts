@@ -13,7 +13,7 @@ import { KeyValue, type KeyValueFields } from "../values/key-value";
 import type { RangeResult, ResponseHeader } from "../values/results";
 
 /** A put of an existing key, in a commit that is in flight. */
-export class SentWrite {
+export class InFlightWrite {
   readonly after: Omit<KeyValueFields, "key" | "modRevision">;
   /** Set once the write has taken effect. */
   header: ResponseHeader | undefined;
@@ -44,21 +44,21 @@ export class SentWrite {
 const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
 
 /** The predicted state of a key after an in-flight write. One run of a function gets it in place of a read. */
-export class Forecast {
+export class SpeculativeRead {
   readonly keyValue: KeyValue;
   /** True if the function has asked for the key's revision before that was known. It got 0, and must run again. */
   wasRevisionNeeded = false;
   /** The write's revision, if it was read back because the write's outcome was unknown. */
-  foundRevision: number | undefined;
+  readBackRevision: number | undefined;
 
   /**
    * @param queueKey The id of the key in `KeyQueues`.
    * @param key The key, with the prefix of its namespace.
    */
   constructor(
-    readonly line: string,
+    readonly queueKey: string,
     key: Uint8Array,
-    private readonly write: SentWrite,
+    private readonly write: InFlightWrite,
   ) {
     const { after } = write;
     this.keyValue = new KeyValue({ ...after, key: copyBytes(key), value: copyBytes(after.value), modRevision: 0 });
@@ -66,7 +66,7 @@ export class Forecast {
   }
 
   /** Returns the error that aborts a function whose speculation was wrong, at its next read. The call doesn't fail with it. */
-  static stop(): QuorateError {
+  static abortError(): QuorateError {
     const message =
       "the key was read before the last change of it was committed, so the function will be called again";
     return new QuorateError("ABORTED", message, "definite");
@@ -104,7 +104,7 @@ export class Forecast {
   }
 
   #revision(): number {
-    const revision = this.write.header?.revision ?? this.foundRevision;
+    const revision = this.write.header?.revision ?? this.readBackRevision;
     this.wasRevisionNeeded ||= revision === undefined;
     return revision ?? 0;
   }

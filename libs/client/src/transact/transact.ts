@@ -1,10 +1,10 @@
-import { cancelled, invalidArgument, QuorateError } from "../errors";
+import { cancelledError, invalidArgument, QuorateError } from "../errors";
 import { delay, isTemporary } from "../calls/repeat";
 import { absoluteGuard, checkGuard, GUARD_OPTIONS } from "../kv/guard";
 import { PLACE } from "../policy/admission";
 import type { ResponseHeader } from "../values/results";
 import {
-  Attempts,
+  TransactionAttempts,
   type FailedAttempt,
   type TransactDependencies,
   type TransactionFunction,
@@ -12,14 +12,14 @@ import {
 import { KeyTicket } from "./key-turns";
 import { SHARING, type Sharing } from "./shared-commits";
 import { assume } from "./transaction-scope";
-import { AMOUNT, callback, CallDeclaration, MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
+import { POSITIVE_INTEGER, callback, CallDeclaration, MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
 
 export const TRANSACT_OPTIONS = {
   ...GUARD_OPTIONS,
   /** Milliseconds after which no new attempt starts. Default: 30,000, counted anew while the calls before it on a busy key succeed, up to 5 minutes. */
   timeoutMs: MILLISECONDS,
   /** How often the function may be called. Default: as often as the time allows. */
-  attemptsMax: AMOUNT,
+  attemptsMax: POSITIVE_INTEGER,
   /** Ends the attempts. The error's `outcome` says whether the last one may have taken effect. */
   signal: SIGNAL,
   /** Gets the header of the transaction, before the call resolves. Its revision is that of the writes. */
@@ -57,21 +57,21 @@ export async function transact<T>(
   const releasePermit = (): void => permit?.[Symbol.dispose]();
   const hasAttemptsMax = attemptsMax !== Infinity;
   const maySpeculate = !hasAttemptsMax;
-  using ticket = new KeyTicket({ timeoutMs, timeoutMsMax, signal, waits: releasePermit, mayFollow: maySpeculate }, dependencies);
+  using ticket = new KeyTicket({ timeoutMs, timeoutMsMax, signal, onWait: releasePermit, maySpeculate }, dependencies);
   const entered = options[PLACE] ?? admission?.enter({ timeoutMs, signal });
   using permit = entered instanceof Promise ? await entered : entered;
   const guard = absoluteGuard(options.guard, dependencies.keys);
   const guarded: typeof run = guard === undefined ? run : (tx) => (assume(tx, guard), run(tx));
-  const attempts = new Attempts(
+  const attempts = new TransactionAttempts(
     guarded,
     { signal, ticket, sharing: options[SHARING], hasAttemptsMax },
     dependencies,
   );
   for (let attempt = 1; ; attempt += 1) {
-    if (signal?.aborted === true) throw cancelled(signal);
+    if (signal?.aborted === true) throw cancelledError(signal);
     const result = await attempts.next(attempt >= attemptsMax);
     if (result.kind === "done") {
-      ticket.wrote();
+      ticket.recordWrite();
       if (guard !== undefined && !result.hasWritten) await checkGuard(guard, { signal }, dependencies.client);
       if (result.header !== undefined) onHeader?.(result.header);
       return result.value;
@@ -81,7 +81,7 @@ export async function transact<T>(
       await checkGuard(guard, { signal }, dependencies.client).catch((error: unknown) => {
         if (!isTemporary(error)) throw error;
       });
-    if (attempt >= attemptsMax || clock.now() + result.pauseMs >= ticket.end) throw gaveUpError(attempt, result);
+    if (attempt >= attemptsMax || clock.now() + result.pauseMs >= ticket.deadline) throw gaveUpError(attempt, result);
     releasePermit();
     if (result.pauseMs > 0) await delay(clock, result.pauseMs, signal);
   }

@@ -1,26 +1,26 @@
 import { binaryString, binaryStringToBytes, compareBytes, concatBytes, decodeUtf8 } from "@quorate/base";
 import { invalidArgument, QuorateError } from "../errors";
-import { toBytes, copyIfBytes, described, type Bytes } from "../values/bytes";
-import { between, exactly, includes, toKeyRange, type KeyRange } from "../values/key-range";
+import { toBytes, copyIfBytes, describeValue, type Bytes } from "../values/bytes";
+import { between, exactly, rangeIncludes, toKeyRange, type KeyRange } from "../values/key-range";
 import { KeyValue } from "../values/key-value";
 import type { RangeResult, ResponseHeader } from "../values/results";
-import { keepsTtl, refuseLeaseBesideTtl, type TimeToLiveOptions } from "../kv/expiring-leases";
+import { keepsTtl, rejectLeaseWithTtl, type TimeToLiveOptions } from "../kv/expiring-leases";
 import { absoluteGuard } from "../kv/guard";
 import type { KeySpace } from "../kv/key-space";
 import { CREATE_OPTIONS, READ_ADVICE, type CreateOptions } from "../kv/requests";
 import {
   compare,
   operation,
-  PART_ADVICE,
+  TXN_PART_ADVICE,
   type Condition,
   type Operation,
   type TransactionPlan,
 } from "../kv/transaction";
-import { adviceFor, CallDeclaration, LIMIT, withoutOptions } from "../calls/options";
+import { adviceFor, CallDeclaration, LIMIT, rejectOptions } from "../calls/options";
 
 export type TransactionPutOptions = CreateOptions;
 
-const TX_PUT = new CallDeclaration("tx.put", CREATE_OPTIONS, PART_ADVICE);
+const TX_PUT = new CallDeclaration("tx.put", CREATE_OPTIONS, TXN_PART_ADVICE);
 const TX_RANGE = new CallDeclaration(
   "tx.range",
   { limit: LIMIT },
@@ -29,8 +29,8 @@ const TX_RANGE = new CallDeclaration(
     ...adviceFor(["order", "sortBy"], "It returns the keys in ascending order."),
   },
 );
-export const checkTxGetOptions = withoutOptions("tx.get");
-export const checkTxDeleteOptions = withoutOptions("tx.delete", PART_ADVICE);
+export const checkTxGetOptions = rejectOptions("tx.get");
+export const checkTxDeleteOptions = rejectOptions("tx.delete", TXN_PART_ADVICE);
 
 /** The handle through which the function of `transact` reads and writes. It is valid until the function has returned. */
 export interface Transaction {
@@ -111,11 +111,11 @@ export class TransactionScope implements Transaction {
 
   get(key: Bytes, options?: unknown): Promise<KeyValue | undefined> {
     checkTxGetOptions(options);
-    return this.during(() => this.#get(key));
+    return this.trackStep(() => this.#get(key));
   }
 
   range(range: Bytes | KeyRange, options: { readonly limit?: number | undefined } = {}): Promise<KeyValue[]> {
-    return this.during(() => this.#range(range, options));
+    return this.trackStep(() => this.#range(range, options));
   }
 
   #get(key: Bytes): Promise<KeyValue | undefined> {
@@ -139,7 +139,7 @@ export class TransactionScope implements Transaction {
     TX_RANGE.check(options);
     const requested = toKeyRange(keys);
     const limit = options.limit === Infinity ? 0 : (options.limit ?? 0);
-    const writes = [...this.#writes].filter(([id]) => includes(requested, binaryStringToBytes(id)));
+    const writes = [...this.#writes].filter(([id]) => rangeIncludes(requested, binaryStringToBytes(id)));
     // The keys that the function has deleted don't count.
     const deleted = writes.filter(([, { after }]) => after === undefined).length;
     const { keyValues } = await this.#readAtOneRevision(requested, limit === 0 ? 0 : limit + deleted);
@@ -153,7 +153,7 @@ export class TransactionScope implements Transaction {
     const seen = last === undefined ? requested : between(requested.start, concatBytes([last.key, Uint8Array.of(0)]));
     this.#ranges.push({ requested, seen });
     for (const keyValue of keyValues) {
-      if (includes(seen, keyValue.key)) this.#readSet.set(binaryString(keyValue.key), keyValue);
+      if (rangeIncludes(seen, keyValue.key)) this.#readSet.set(binaryString(keyValue.key), keyValue);
     }
     return last === undefined ? sorted : sorted.slice(0, limit);
   }
@@ -161,7 +161,7 @@ export class TransactionScope implements Transaction {
   put(key: Bytes, value: Bytes, options: TransactionPutOptions = {}): void {
     const checked = TX_PUT.check(options);
     const { ttlSeconds, lease } = checked;
-    if (ttlSeconds !== undefined) refuseLeaseBesideTtl(lease);
+    if (ttlSeconds !== undefined) rejectLeaseWithTtl(lease);
     const keyCopy = toBytes(copyIfBytes(key), "key");
     const valueCopy = toBytes(copyIfBytes(value));
     const id = binaryString(keyCopy);
@@ -214,7 +214,7 @@ export class TransactionScope implements Transaction {
   }
 
   /** Runs an asynchronous step of the function, and counts it as pending, so that a missing `await` is detected. */
-  async during<T>(step: () => Promise<T>): Promise<T> {
+  async trackStep<T>(step: () => Promise<T>): Promise<T> {
     this.#assertActive();
     this.#pendingSteps += 1;
     try {
@@ -239,7 +239,7 @@ export class TransactionScope implements Transaction {
     this.#hasEnded = true;
   }
 
-  get isOver(): boolean {
+  get hasEnded(): boolean {
     return this.#hasEnded;
   }
 
@@ -248,7 +248,7 @@ export class TransactionScope implements Transaction {
   }
 
   /** Returns the key as the function has last written or read it, without a read. */
-  known(key: Bytes): KeyValue | undefined {
+  peek(key: Bytes): KeyValue | undefined {
     const id = binaryString(toBytes(key, "key"));
     return this.#writes.has(id) ? this.#writes.get(id)!.after : this.#readSet.get(id);
   }
@@ -292,7 +292,7 @@ export class TransactionScope implements Transaction {
     return {
       read: [...ranges, ...keys.map(singleKeyRange)],
       changed: [
-        ...ranges.filter((range) => written.some((key) => includes(range, key))),
+        ...ranges.filter((range) => written.some((key) => rangeIncludes(range, key))),
         ...keys.filter((id) => this.#writes.has(id)).map(singleKeyRange),
       ],
     };
@@ -310,9 +310,9 @@ export class TransactionScope implements Transaction {
   }
 
   writesIf(conditions: readonly Condition[]): TransactionPlan {
-    const then = [...this.#writes.values()].map((write) => outside(write.operation));
+    const then = [...this.#writes.values()].map((write) => withAbsoluteKey(write.operation));
     const assumed = this.#assumptions.flatMap((assumption) => (typeof assumption === "function" ? assumption() : assumption));
-    return { conditions: [...assumed, ...conditions].map(outside), then, otherwise: [] };
+    return { conditions: [...assumed, ...conditions].map(withAbsoluteKey), then, otherwise: [] };
   }
 
   #write(key: Uint8Array, write: Write): void {
@@ -347,28 +347,28 @@ class NamespaceView implements Transaction {
   ) {}
 
   get(key: Bytes, options?: unknown): Promise<KeyValue | undefined> {
-    return this.scope.during(async () => {
-      const keyValue = await this.scope.get(this.outer(key), options);
+    return this.scope.trackStep(async () => {
+      const keyValue = await this.scope.get(this.addPrefix(key), options);
       return keyValue && this.#stripPrefix(keyValue);
     });
   }
 
   range(...[range, options]: Parameters<Transaction["range"]>): Promise<KeyValue[]> {
-    return this.scope.during(async () => {
+    return this.scope.trackStep(async () => {
       const keyValues = await this.scope.range(this.keys.range(toKeyRange(range)), options);
       return keyValues.map((keyValue) => this.#stripPrefix(keyValue));
     });
   }
 
   put(key: Bytes, value: Bytes, options?: TransactionPutOptions): void {
-    this.scope.put(this.outer(key), value, options);
+    this.scope.put(this.addPrefix(key), value, options);
   }
 
   delete(key: Bytes, options?: unknown): void {
-    this.scope.delete(this.outer(key), options);
+    this.scope.delete(this.addPrefix(key), options);
   }
 
-  outer(key: Bytes): Uint8Array {
+  addPrefix(key: Bytes): Uint8Array {
     return this.keys.request({ key: toBytes(key, "key") }).key;
   }
 
@@ -381,7 +381,7 @@ class NamespaceView implements Transaction {
 }
 
 /** Marks a condition or operation as having an absolute key, so that the sending client doesn't add its namespace prefix. */
-export function outside<T extends Condition | Operation>(step: T): T {
+export function withAbsoluteKey<T extends Condition | Operation>(step: T): T {
   return { ...step, isOutsideNamespace: true };
 }
 
@@ -396,7 +396,7 @@ function scopeOf(tx: Transaction): TransactionScope | undefined {
 }
 
 function absoluteKey(tx: Transaction, key: Bytes): Bytes {
-  return tx instanceof NamespaceView ? tx.outer(key) : key;
+  return tx instanceof NamespaceView ? tx.addPrefix(key) : key;
 }
 
 /**
@@ -408,13 +408,13 @@ export function transactionInNamespace({ root, keys }: KeyHome, tx: Transaction,
   const scope = scopeOf(tx);
   if (scope?.root === root) return scope.in(keys);
   throw invalidArgument(
-    `Cannot use ${what} in ${scope === undefined ? described(tx) : "a transaction of another connection"}. Give it the transaction of the client that has made it, or of a namespace of that client`,
+    `Cannot use ${what} in ${scope === undefined ? describeValue(tx) : "a transaction of another connection"}. Give it the transaction of the client that has made it, or of a namespace of that client`,
   );
 }
 
 /** Runs an asynchronous step in a transaction. The transaction fails if its function doesn't await the step. */
-export function during<T>(tx: Transaction, step: () => Promise<T>): Promise<T> {
-  return scopeOf(tx)?.during(step) ?? step();
+export function trackStep<T>(tx: Transaction, step: () => Promise<T>): Promise<T> {
+  return scopeOf(tx)?.trackStep(step) ?? step();
 }
 
 /** Lets a transaction of `transact` depend on a condition that is likely to hold, without the round trip of a read. */
@@ -440,12 +440,12 @@ export function hasWritten(tx: Transaction, key: Bytes): boolean {
 
 /** Returns the value that the function of a transaction has last put into a key. */
 export function writtenValue(tx: Transaction, key: Bytes): string | undefined {
-  return hasWritten(tx, key) ? knownText(tx, key) : undefined;
+  return hasWritten(tx, key) ? peekText(tx, key) : undefined;
 }
 
 /** Returns the value that the function of a transaction has last written to a key, or read from it. */
-export function knownText(tx: Transaction, key: Bytes): string | undefined {
-  return scopeOf(tx)?.known(absoluteKey(tx, key))?.text;
+export function peekText(tx: Transaction, key: Bytes): string | undefined {
+  return scopeOf(tx)?.peek(absoluteKey(tx, key))?.text;
 }
 
 /** Whether the function of a transaction waits for one of its reads. */

@@ -20,7 +20,7 @@ export function toBytes(value: Bytes, what = "value"): Uint8Array {
   }
   const bytes = asUint8Array(value);
   if (bytes !== undefined) return bytes;
-  throw invalidArgument(`Cannot use ${described(value)} as ${what}: ${adviceFor(value, what)}`);
+  throw invalidArgument(`Cannot use ${describeValue(value)} as ${what}: ${adviceFor(value, what)}`);
 }
 
 /** Copies a key or value that a call uses later, because the caller may reuse its buffer. What isn't bytes stays as it is. */
@@ -38,7 +38,7 @@ function asUint8Array(value: unknown): Uint8Array | undefined {
 }
 
 /** Names a wrong argument without its content, which may be large or secret. */
-export function described(value: unknown): string {
+export function describeValue(value: unknown): string {
   if (value === null || ["undefined", "number", "boolean"].includes(typeof value)) return String(value);
   if (typeof value !== "object") return `a ${typeof value}`;
   if (Array.isArray(value)) return "an array";

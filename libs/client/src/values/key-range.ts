@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { afterPrefix, compareBytes } from "@quorate/base";
-import { toBytes, described, copyIfBytes, type Bytes } from "./bytes";
+import { toBytes, describeValue, copyIfBytes, type Bytes } from "./bytes";
 import { invalidArgument, type QuorateError } from "../errors";
 
 /**
@@ -21,19 +21,19 @@ const UNBOUNDED = new Uint8Array([0]);
  * @throws {QuorateError} INVALID_ARGUMENT: it is no range, or a string that looks like a prefix or a wildcard.
  */
 export function toKeyRange(range: Bytes | KeyRange): KeyRange {
-  if (typeof range === "string" && /(?:^|[/*>])$/.test(range)) throw notOneKey(range);
+  if (typeof range === "string" && /(?:^|[/*>])$/.test(range)) throw looksLikePrefixError(range);
   if (typeof range === "string" || types.isUint8Array(range)) return exactly(range);
   const fields = typeof range === "object" && range !== null ? Object.keys(range) : [];
   if (!fields.includes("start") || fields.some((field) => field !== "start" && field !== "end"))
     throw invalidArgument(
-      `Cannot use ${described(range)} as a range of keys: give a key, or prefix(p), between(a, b), startingAt(key) or everyKey()`,
+      `Cannot use ${describeValue(range)} as a range of keys: give a key, or prefix(p), between(a, b), startingAt(key) or everyKey()`,
     );
   const { start, end } = range;
   return end === undefined ? { start: copyBound(start) } : between(start, end);
 }
 
 /** Returns the error for a string that is probably meant as a prefix. */
-export function notOneKey(key: string): QuorateError {
+export function looksLikePrefixError(key: string): QuorateError {
   const text = JSON.stringify(key);
   const start = JSON.stringify(key.replace(/[*>]$/, ""));
   return invalidArgument(
@@ -93,7 +93,7 @@ export function isUnbounded(end: Uint8Array): boolean {
   return end.length === 0 || (end.length === 1 && end[0] === 0);
 }
 
-export function includes({ start, end }: KeyRange, key: Uint8Array): boolean {
+export function rangeIncludes({ start, end }: KeyRange, key: Uint8Array): boolean {
   if (end === undefined) return compareBytes(key, start) === 0;
   return compareBytes(key, start) >= 0 && (isUnbounded(end) || compareBytes(key, end) < 0);
 }

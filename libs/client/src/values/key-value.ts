@@ -12,14 +12,14 @@ export interface KeyValueFields {
 }
 
 // These getters are own properties of each object, because `{ ...keyValue }` skips the getters of a class. They decode only when they are read.
-export const KEY_TEXT: PropertyDescriptor = {
+export const KEY_TEXT_GETTER: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
   get(this: Pick<KeyValueFields, "key">): string {
     return decodeUtf8(this.key);
   },
 };
-export const TEXT: PropertyDescriptor = {
+export const TEXT_GETTER: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
   get(this: KeyValueFields): string {
@@ -51,8 +51,8 @@ export class KeyValue implements KeyValueFields {
     this.modRevision = fields.modRevision;
     this.version = fields.version;
     this.lease = fields.lease;
-    Object.defineProperty(this, "keyText", KEY_TEXT);
-    Object.defineProperty(this, "text", TEXT);
+    Object.defineProperty(this, "keyText", KEY_TEXT_GETTER);
+    Object.defineProperty(this, "text", TEXT_GETTER);
   }
 
   /** @throws {SyntaxError} The value is not JSON. The message names the key. */
@@ -74,10 +74,10 @@ export class KeyValue implements KeyValueFields {
   }
 }
 
-showTexts(KeyValue.prototype);
+inspectWithGetters(KeyValue.prototype);
 
 /** Makes `console.log` show the values of a class's text getters, in place of "[Getter]". */
-export function showTexts(prototype: object): void {
+export function inspectWithGetters(prototype: object): void {
   Object.defineProperty(prototype, inspect.custom, {
     value(this: object): object {
       return { ...this };

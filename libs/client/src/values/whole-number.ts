@@ -1,4 +1,4 @@
-import { described } from "./bytes";
+import { describeValue } from "./bytes";
 import { invalidArgument } from "../errors";
 
 /**
@@ -8,7 +8,7 @@ import { invalidArgument } from "../errors";
  */
 export function checkWholeNumber(name: string, value: number | undefined): number {
   if (value === undefined || Number.isSafeInteger(value)) return value ?? 0;
-  throw invalidArgument(`${name} must be a whole number below 2^53, not ${described(value)}`);
+  throw invalidArgument(`${name} must be a whole number below 2^53, not ${describeValue(value)}`);
 }
 
 /** Like {@link checkWholeNumber}, for an argument that must be given. */
@@ -18,7 +18,7 @@ export function requireWholeNumber(name: string, value: number): number {
 }
 
 /** Checks the id of a lease or a member, which has 64 bits. */
-export function givenId(id: bigint): bigint {
+export function requireId(id: bigint): bigint {
   if (typeof id === "bigint") return id;
-  throw invalidArgument(`An id must be a bigint, such as lease.id, not ${described(id)}`);
+  throw invalidArgument(`An id must be a bigint, such as lease.id, not ${describeValue(id)}`);
 }

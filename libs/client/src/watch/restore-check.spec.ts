@@ -12,7 +12,7 @@ async function start() {
   const watch = bench.client.watch(prefix("/"));
   await bench.settled(Promise.all([informer.synced, watch.started]));
   const events = informer.events();
-  await bench.nextOnes(events, 2);
+  await bench.nextEvents(events, 2);
   await bench.pass(50);
   bench.network.crash("fanout1");
   return { bench, informer, events, watch };
@@ -26,7 +26,7 @@ it("notices a lower revision, although the store has the same id and mark", asyn
   bench.store.fanout(2).lineage = { clusterId: 1n, lineageMark: 7 };
 
   await expect(bench.settled(watch.next())).rejects.toMatchObject({ ...RESTORED, compactRevision: 3 });
-  expect(await bench.nextOnes(events, 2)).toEqual(["-/b=1@2", "~/a=2>1@2"]);
+  expect(await bench.nextEvents(events, 2)).toEqual(["-/b=1@2", "~/a=2>1@2"]);
   expect(informer.revision).toBe(2);
   bench.store.put("/c", "1");
   expect(await bench.next(events)).toBe("+/c=1@3");
@@ -44,7 +44,7 @@ it.each([
   bench.store.fanout(2).lineage = lineage;
 
   await expect(bench.settled(watch.next())).rejects.toMatchObject(RESTORED);
-  expect(await bench.nextOnes(events, 2)).toEqual(["~/a=2>other@3", "+/c=1@5"]);
+  expect(await bench.nextEvents(events, 2)).toEqual(["~/a=2>other@3", "+/c=1@5"]);
 });
 
 it("notices a restore between a read and the watch that follows it", async () => {

@@ -87,13 +87,13 @@ describe("QuorateClient.watch", () => {
     [fanout.responsesOpen, fanout.deliversLate] = [false, true];
     const watches = Array.from({ length: 2000 }, (_, at) => bench.client.watch(`key${at}`));
     bench.time.advance(20);
-    expect(fanout.wanted).toHaveLength(128);
+    expect(fanout.requestedRevisions).toHaveLength(128);
     bench.time.advance(50);
-    expect(fanout.wanted).toHaveLength(256);
+    expect(fanout.requestedRevisions).toHaveLength(256);
     [fanout.responsesOpen, fanout.deliversLate] = [true, false];
     await bench.settled(Promise.all(watches.map(({ started }) => started)));
     bench.time.advance(2000);
-    expect(fanout.wanted).toHaveLength(2000);
+    expect(fanout.requestedRevisions).toHaveLength(2000);
     fanout.put("key1999", 11);
     expect(await bench.next(watches[1999]!)).toBe("key1999=v11@11");
   });
@@ -146,7 +146,7 @@ describe("QuorateClient.watch", () => {
     const fanout = bench.fanout(1, 10);
     const watch = bench.client.watch(["a", "b", "c"]);
     await bench.settled(watch.started);
-    expect(fanout.wanted).toEqual([[0, 0, 0]]);
+    expect(fanout.requestedRevisions).toEqual([[0, 0, 0]]);
     fanout.put("c", 11);
     expect(await bench.next(watch)).toBe("c=v11@11");
   });

@@ -3,9 +3,9 @@ import type { Revision } from "@quorate/mvcc";
 import { decodeMessage, mvccpb, type RevisionTraces } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
 import type { WatchStream } from "../calls/client-transport";
-import { handleEach, type Traced } from "../calls/traces";
+import { forEachInTrace, type Traced } from "../calls/traces";
 import type { Bytes } from "../values/bytes";
-import { isTemporary, repeat, type RepeatOptions } from "../calls/repeat";
+import { isTemporary, retryWithBackoff, type RetryOptions } from "../calls/repeat";
 import { invalidArgument, QuorateError } from "../errors";
 import { toKeyRange, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
@@ -96,7 +96,7 @@ interface Delivery {
   /** The index of the next event to return. */
   next: number;
   /** The event at `next`, if it is decoded already. */
-  ahead?: WatchEvent | undefined;
+  lookahead?: WatchEvent | undefined;
 }
 
 /**
@@ -172,7 +172,7 @@ export class Watch
   /** Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the watch ends. If the handler throws, the watch ends. */
   forEach(handler: (event: WatchEvent) => unknown): Promise<void>;
   forEach(handler: (event: WatchEvent) => unknown, extra?: unknown): Promise<void> {
-    return handleEach(this, handler, extra);
+    return forEachInTrace(this, handler, extra);
   }
 
   /** Ends the watch. `for await` calls it when the loop exits. */
@@ -215,8 +215,8 @@ export class Watch
     if (store === undefined || next <= (store.last?.revision ?? 1) + 1) return;
     const shouldRetry = (error: unknown): boolean => !this.isEnded && !this.#hasEvents && isTemporary(error);
     // The watch itself reports an outage.
-    const retryOptions: RepeatOptions = { clock, after: shouldRetry, retryForMs: Number.MAX_SAFE_INTEGER };
-    const revision = await repeat(() => store.revision(), retryOptions).catch(() => Infinity);
+    const retryOptions: RetryOptions = { clock, shouldRetry, retryForMs: Number.MAX_SAFE_INTEGER };
+    const revision = await retryWithBackoff(() => store.revision(), retryOptions).catch(() => Infinity);
     if (next <= revision + 1) return;
     const message = `Cannot watch from revision ${next}: it is a future revision, and the store is at ${revision}. Read the keys, and watch from the revision of that read plus one`;
     this.#finish(new QuorateError("OUT_OF_RANGE", message, "definite", { failure: "future-revision" }));
@@ -263,12 +263,12 @@ export class Watch
     const delivery = this.#deliveries.peek();
     if (delivery === undefined) return undefined;
     const { keys } = this.dependencies;
-    const event = delivery.ahead ?? watchEvent(delivery.events[delivery.next]!, keys);
+    const event = delivery.lookahead ?? decodeWatchEvent(delivery.events[delivery.next]!, keys);
     delivery.next += 1;
     const following = delivery.events[delivery.next];
-    delivery.ahead = following && watchEvent(following, keys);
+    delivery.lookahead = following && decodeWatchEvent(following, keys);
     const isLast =
-      delivery.ahead === undefined ? delivery.isComplete : delivery.ahead.revision > event.revision;
+      delivery.lookahead === undefined ? delivery.isComplete : delivery.lookahead.revision > event.revision;
     if (isLast) (event as { resumeRevision: number }).resumeRevision += 1;
     const traceparent = delivery.traces?.get(event.revision);
     return traceparent === undefined ? event : Object.assign(event, { traceparent });
@@ -307,7 +307,7 @@ function watchRequest(ranges: WatchedRanges, options: WatchOptions): WatchReques
   return { ranges: list.map(toKeyRange), next };
 }
 
-export function watchEvent(bytes: Uint8Array, keys: KeySpace): WatchEvent {
+export function decodeWatchEvent(bytes: Uint8Array, keys: KeySpace): WatchEvent {
   return toWatchEvent(keys.answer(decodeMessage("Event", mvccpb.Event, bytes)));
 }
 

@@ -6,7 +6,7 @@ import { writtenDatabase } from "../../testing/written-database";
 import { readFromMemory } from "../file/read-at";
 import { ChangingDatabase } from "./changing-database";
 import { DatabaseReader } from "./database-reader";
-import { metaPage, readMeta } from "./meta-page";
+import { encodeMetaPage, readMeta } from "./meta-page";
 
 const NAME = utf8("b");
 const keyOf = (at: number): Uint8Array => utf8(`key ${String(2 * at).padStart(5, "0")}`);
@@ -18,7 +18,7 @@ function fileOf(value: string, transaction: number): Uint8Array {
     b: Array.from({ length: ROWS }, (_, at) => [keyOf(at), utf8(value)] as const),
   });
   const meta = readMeta(readFromMemory(file));
-  file.set(metaPage(1, { ...meta, transaction }), meta.pageBytes);
+  file.set(encodeMetaPage(1, { ...meta, transaction }), meta.pageBytes);
   return file;
 }
 

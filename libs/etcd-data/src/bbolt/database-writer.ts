@@ -1,5 +1,5 @@
 import { binaryString, binaryStringToBytes, invariant } from "@quorate/base";
-import { metaPage } from "./meta-page";
+import { encodeMetaPage } from "./meta-page";
 import {
   BUCKET_FLAG,
   BUCKET_HEADER_BYTES,
@@ -65,7 +65,7 @@ export class DatabaseWriter {
     const freelist = this.#append(emptyPage(PageFlag.FREELIST, this.#pageBytes));
     const meta = { pageBytes: this.#pageBytes, root, freelist, highWater: this.#nextPage };
     for (const page of [0, 1])
-      this.dependencies.write(page * this.#pageBytes, metaPage(page, { ...meta, transaction: page }));
+      this.dependencies.write(page * this.#pageBytes, encodeMetaPage(page, { ...meta, transaction: page }));
     return this.#nextPage * this.#pageBytes;
   }
 

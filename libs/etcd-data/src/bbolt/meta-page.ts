@@ -26,7 +26,7 @@ export interface Meta {
 
 const CHECKSUM_OFFSET = META_BYTES - 8;
 
-export function metaPage(page: number, meta: Meta): Uint8Array {
+export function encodeMetaPage(page: number, meta: Meta): Uint8Array {
   const bytes = new Uint8Array(meta.pageBytes);
   const header = toDataView(bytes);
   writeUint64LE(header, 0, page);

@@ -20,7 +20,7 @@ export class LogWriter {
   #checksum = 0;
 
   /** Returns the two frames with which each file begins. */
-  head(ids: { readonly memberId: bigint; readonly clusterId: bigint }): Uint8Array[] {
+  headerFrames(ids: { readonly memberId: bigint; readonly clusterId: bigint }): Uint8Array[] {
     return [
       this.frame("checksum", EMPTY_BYTES),
       this.frame("metadata", encodeFields([1, ids.memberId], [2, ids.clusterId])),

@@ -1,5 +1,5 @@
 import { crc32c, hexId, utf8 } from "@quorate/base";
-import { memberText } from "../rows/cluster-rows";
+import { encodeMemberJson } from "../rows/cluster-rows";
 import { encodeFields, fileStem, LogWriter } from "../log/log-writer";
 import type { EtcdEntryId } from "../log/raft-messages";
 
@@ -41,10 +41,10 @@ export function firstLog(cluster: RestoredCluster): {
   const voters = encodeFields(...members.map(({ id }) => [1, id] as const));
   const writer = new LogWriter();
   const frames = [
-    ...writer.head(cluster),
+    ...writer.headerFrames(cluster),
     writer.frame("snapshot", encodeFields([1, 0], [2, 0])),
     ...members.map((member, memberIndex) => {
-      const change = encodeFields([2, ADD_VOTER], [3, member.id], [4, utf8(memberText(member))]);
+      const change = encodeFields([2, ADD_VOTER], [3, member.id], [4, utf8(encodeMemberJson(member))]);
       return writer.frame(
         "entry",
         encodeFields([1, ENTRY_CONFIGURATION], [2, term], [3, memberIndex + 1], [4, change]),

@@ -1,7 +1,7 @@
 import { binaryString, compareBytes, EMPTY_BYTES, equalBytes } from "@quorate/base";
 import type { DatabaseReader, Row } from "../bbolt/database-reader";
 import { DatabaseWriter, type DatabaseWriterDependencies } from "../bbolt/database-writer";
-import { bigEndian, configurationValue, memberRows } from "../rows/cluster-rows";
+import { bigEndian, encodeConfState, memberRows } from "../rows/cluster-rows";
 import { readEtcdRevisions } from "../rows/etcd-rows";
 import { EtcdBucket, EtcdMeta } from "../rows/etcd-schema";
 import { revisionKey } from "../rows/revision-key";
@@ -35,7 +35,7 @@ export function writeRestoredDatabase(
     ...reader.readAllRows(META),
     { key: EtcdMeta.CONSISTENT_INDEX, value: bigEndian(index) },
     { key: EtcdMeta.TERM, value: bigEndian(term) },
-    { key: EtcdMeta.CONF_STATE, value: configurationValue(request.members.map(({ id }) => id)) },
+    { key: EtcdMeta.CONF_STATE, value: encodeConfState(request.members.map(({ id }) => id)) },
     ...bumpedRevisionKeys.map((value) => ({ key: EtcdMeta.SCHEDULED_COMPACTION, value })),
   ];
   write(META, lastOfEachKey(meta));

@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import { mvccpb } from "@quorate/protocol";
 import { writtenDatabase } from "../../testing/written-database";
 import { DatabaseReader } from "../bbolt/database-reader";
-import { metaPage } from "../bbolt/meta-page";
+import { encodeMetaPage } from "../bbolt/meta-page";
 import { readFromMemory } from "../file/read-at";
 import { revisionKey } from "../rows/revision-key";
 import { createStaleMarker, detectStaleness, type Staleness } from "./stale-mark";
@@ -20,7 +20,7 @@ function databaseOf(keys: readonly string[], commits = 0): Uint8Array {
   );
   const file = writtenDatabase({ key, meta: [] });
   const { meta } = readerOf(file);
-  file.set(metaPage(0, { ...meta, transaction: meta.transaction + commits }));
+  file.set(encodeMetaPage(0, { ...meta, transaction: meta.transaction + commits }));
   return file;
 }
 

@@ -12,17 +12,17 @@ interface StoredMember {
 export function memberRows(members: readonly StoredMember[]): Row[] {
   return members
     .toSorted((a, b) => (hexId(a.id) < hexId(b.id) ? -1 : 1))
-    .map((member) => ({ key: utf8(hexId(member.id)), value: utf8(memberText(member)) }));
+    .map((member) => ({ key: utf8(hexId(member.id)), value: utf8(encodeMemberJson(member)) }));
 }
 
 /** Encodes a member as etcd does. The id is written by hand, since a JavaScript number can't hold 64 bits. */
-export function memberText({ id, name, peerUrls, clientUrls }: StoredMember): string {
+export function encodeMemberJson({ id, name, peerUrls, clientUrls }: StoredMember): string {
   const otherFields = JSON.stringify({ peerURLs: peerUrls, name, clientURLs: clientUrls });
   return `{"id":${BigInt.asUintN(64, id)},${otherFields.slice(1)}`;
 }
 
 /** Encodes Raft's configuration for the bucket `meta`. */
-export function configurationValue(voters: readonly bigint[]): Uint8Array {
+export function encodeConfState(voters: readonly bigint[]): Uint8Array {
   return utf8(`{"voters":[${voters.map((id) => BigInt.asUintN(64, id)).join(",")}],"auto_leave":false}`);
 }
 

@@ -1,6 +1,6 @@
 import { assertNever, copyBytes } from "@quorate/base";
 import { DatabaseWriter } from "../bbolt/database-writer";
-import { bigEndian, configurationValue, memberRows } from "../rows/cluster-rows";
+import { bigEndian, encodeConfState, memberRows } from "../rows/cluster-rows";
 import { encodeLeaseRow, leaseKey } from "../rows/lease-row";
 import { EtcdBucket, EtcdMeta, QUOTA_BUCKET } from "../rows/etcd-schema";
 import { revisionKey } from "../rows/revision-key";
@@ -8,8 +8,8 @@ import {
   changesAfter,
   RetainedHistoryFilter,
   retainedLatestVersion,
-  storedChange,
-  valueBefore,
+  encodeEtcdChange,
+  retainedLargeValue,
   type Revision,
   type StoredVersion,
 } from "@quorate/mvcc";
@@ -24,7 +24,7 @@ import {
 } from "@quorate/state-machine";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { encodeEtcdAuth, encodeQuotaCommand, type ColumnRows } from "@quorate/wire";
-import { KeptVersions } from "./kept-versions";
+import { RetainedVersionWriter } from "./kept-versions";
 import type { SpoolFile } from "./spool-file";
 
 export interface EtcdSnapshotOptions {
@@ -45,7 +45,7 @@ const PENDING_BYTES_MAX = 1024 * 1024;
  */
 export class EtcdSnapshot implements AsyncDisposable {
   readonly #writer: DatabaseWriter;
-  readonly #retainedVersions: KeptVersions;
+  readonly #retainedVersions: RetainedVersionWriter;
   readonly #meta = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
   readonly #historyFilter = new RetainedHistoryFilter();
   #state: StateMachine | undefined;
@@ -56,9 +56,9 @@ export class EtcdSnapshot implements AsyncDisposable {
     private readonly dependencies: { readonly file: SpoolFile },
   ) {
     this.#writer = new DatabaseWriter({ write: (offset, bytes) => dependencies.file.write(offset, bytes) });
-    this.#retainedVersions = new KeptVersions(
+    this.#retainedVersions = new RetainedVersionWriter(
       { directory: options.directory, runBytesMax: options.sortBytesMax },
-      { put: (key, value) => this.#writer.put(key, value), relieve: () => this.#flushIfFull() },
+      { put: (key, value) => this.#writer.put(key, value), flushIfFull: () => this.#flushIfFull() },
     );
   }
 
@@ -74,7 +74,7 @@ export class EtcdSnapshot implements AsyncDisposable {
         const value = section.values[index]!;
         if (section.column === "event" && this.#stage !== "changes") {
           this.#beginValues();
-          const kv = valueBefore(key, value, this.#compactRevision());
+          const kv = retainedLargeValue(key, value, this.#compactRevision());
           if (kv !== undefined) await this.#retainedVersions.addValue(kv);
           if (changesAfter(key, value, this.#compactRevision()).length === 0) continue;
           await this.#beginChanges();
@@ -82,7 +82,7 @@ export class EtcdSnapshot implements AsyncDisposable {
         this.#addRow(section.column, key, value);
       }
     }
-    await this.#retainedVersions.relieve();
+    await this.#retainedVersions.spillIfFull();
     await this.#flushIfFull();
   }
 
@@ -139,7 +139,7 @@ export class EtcdSnapshot implements AsyncDisposable {
       case "event":
         for (const event of changesAfter(key, value, this.#compactRevision())) {
           const changeKey = revisionKey({ main: event.main, sub: event.sub, isTombstone: event.kind === "delete" });
-          this.#writer.put(changeKey, storedChange(event));
+          this.#writer.put(changeKey, encodeEtcdChange(event));
         }
         return;
       default:
@@ -174,7 +174,7 @@ export class EtcdSnapshot implements AsyncDisposable {
     const { CONF_STATE, CONSISTENT_INDEX, TERM, FINISHED_COMPACTION, SCHEDULED_COMPACTION } = EtcdMeta;
     this.#writer.beginBucket(EtcdBucket.META);
     const { index, term, compactRevision } = position;
-    this.#writer.put(CONF_STATE, configurationValue(configuration.incoming));
+    this.#writer.put(CONF_STATE, encodeConfState(configuration.incoming));
     this.#writer.put(CONSISTENT_INDEX, bigEndian(index));
     const compacted = revisionKey({ main: compactRevision, sub: 0, isTombstone: false });
     if (compactRevision > 0) {

@@ -1,5 +1,5 @@
 import { binaryString, copyBytes, EMPTY_BYTES, invariant } from "@quorate/base";
-import { storedChange, UnreadValue, type KeyValue, type StoredVersion } from "@quorate/mvcc";
+import { encodeEtcdChange, UnreadValue, type KeyValue, type StoredVersion } from "@quorate/mvcc";
 import { revisionKey } from "../rows/revision-key";
 import { VersionSorter, type SortedVersion, type VersionSorterOptions } from "./version-sorter";
 
@@ -12,7 +12,7 @@ import { VersionSorter, type SortedVersion, type VersionSorterOptions } from "./
  *
  * The versions arrive in key order, so they are sorted. Their large values arrive afterwards in revision order, so they need no sorting, and only the values of one revision are buffered.
  */
-export class KeptVersions implements AsyncDisposable {
+export class RetainedVersionWriter implements AsyncDisposable {
   readonly #sorter: VersionSorter;
   #batches: AsyncIterator<readonly SortedVersion[]> | undefined;
   #batch: readonly SortedVersion[] = [];
@@ -27,7 +27,7 @@ export class KeptVersions implements AsyncDisposable {
     private readonly output: {
       readonly put: (key: Uint8Array, value: Uint8Array) => void;
       /** Flushes the output if much is buffered. It is called between rows, so that they don't pile up in memory. */
-      readonly relieve: () => Promise<void>;
+      readonly flushIfFull: () => Promise<void>;
     },
   ) {
     this.#sorter = new VersionSorter(options);
@@ -38,19 +38,19 @@ export class KeptVersions implements AsyncDisposable {
     const { modRevision: main, key, value } = version;
     // Empty bytes stand for a large value that arrives later. This is unambiguous, because no encoded change is empty.
     const change =
-      value instanceof UnreadValue ? EMPTY_BYTES : storedChange({ kind: "put", kv: { ...version, value } });
+      value instanceof UnreadValue ? EMPTY_BYTES : encodeEtcdChange({ kind: "put", kv: { ...version, value } });
     // Copied, because a view would keep the whole chunk in memory.
     this.#sorter.add({ main, key: copyBytes(key), value: change });
   }
 
-  async relieve(): Promise<void> {
-    await this.#sorter.relieve();
+  async spillIfFull(): Promise<void> {
+    await this.#sorter.spillIfFull();
   }
 
   /** Adds the large value of a version. A value whose version was not added is ignored. */
   async addValue(kv: KeyValue): Promise<void> {
     if (kv.modRevision > this.#valuesRevision) await this.#writeBefore(kv.modRevision);
-    this.#values.set(binaryString(kv.key), storedChange({ kind: "put", kv }));
+    this.#values.set(binaryString(kv.key), encodeEtcdChange({ kind: "put", kv }));
   }
 
   end(): Promise<void> {
@@ -66,7 +66,7 @@ export class KeptVersions implements AsyncDisposable {
     for (;;) {
       const version = this.#batch[this.#batchIndex];
       if (version === undefined) {
-        await this.output.relieve();
+        await this.output.flushIfFull();
         const batch = await this.#batches.next();
         if (batch.done === true) break;
         this.#batch = batch.value;

@@ -6,7 +6,7 @@ async function sortedBy(runBytesMax: number, versions: readonly SortedVersion[])
   await using sorter = new VersionSorter({ directory: tmpdir(), runBytesMax });
   for (const version of versions) {
     sorter.add(version);
-    await sorter.relieve();
+    await sorter.spillIfFull();
   }
   const sorted: SortedVersion[] = [];
   for await (const batch of sorter.sorted()) sorted.push(...batch);

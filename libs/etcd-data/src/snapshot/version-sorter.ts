@@ -52,7 +52,7 @@ export class VersionSorter implements AsyncDisposable {
   }
 
   /** Writes the versions to disk if they take too much memory. */
-  async relieve(): Promise<void> {
+  async spillIfFull(): Promise<void> {
     if (this.#bytes < this.options.runBytesMax) return;
     const file = (this.#file ??= await SpoolFile.create(this.options.directory));
     const from = this.#fileBytes;

@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import type { Duplex } from "node:stream";
 import type { ChunkPool, Clock, Instant, Timer } from "@quorate/base";
 import { RateLimit, type RateLimitOptions } from "@quorate/fair";
-import { EndedEarly } from "./ended-early";
+import { EarlyEndedStreams } from "./ended-early";
 import { ConnectionError, type Http2Limit } from "./errors";
 import { FrameReader, type FrameHandler } from "./frame-reader";
 import {
@@ -22,7 +22,7 @@ import {
 import { HeaderDecoder, LIST_BYTES_MAX, type HeaderFault, BAD_REQUEST, refusalStatus } from "./header-decoder";
 import { encodeHeaders, NO_TABLE } from "./header-encoder";
 import { PSEUDO, Role } from "./header-field";
-import { Output } from "./output";
+import { Http2FrameWriter } from "./output";
 import { Http2Stream, type StreamConnection, type StreamWindows } from "./stream";
 
 export interface Http2ConnectionOptions {
@@ -68,7 +68,7 @@ const EMPTY = Buffer.alloc(0);
  */
 export class Http2Connection extends EventEmitter implements StreamConnection {
   readonly #socket: Duplex;
-  readonly #output: Output;
+  readonly #output: Http2FrameWriter;
   readonly #decoder = new HeaderDecoder();
   readonly #costlyFrameLimit: RateLimit;
   readonly #streams = new Map<number, Http2Stream>();
@@ -76,7 +76,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   readonly #blocked = new Set<Http2Stream>();
   readonly #pingCallbacks: (() => void)[] = [];
   readonly #reader: FrameReader;
-  readonly #endedEarly = new EndedEarly();
+  readonly #endedEarly = new EarlyEndedStreams();
   #lastStreamId = 0;
   #sendWindow = WINDOW_BYTES;
   /** The initial flow-control windows of a new stream. */
@@ -110,7 +110,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#socket = socket;
     this.#receivedAt = clock.now();
     this.#costlyFrameLimit = new RateLimit(resets);
-    this.#output = new Output(socket, chunks, () => this.#pumpBlocked());
+    this.#output = new Http2FrameWriter(socket, chunks, () => this.#pumpBlocked());
     // Until the client knows the server's settings, it may send 65,535 bytes.
     this.#initialWindows = { send: WINDOW_BYTES, receive: Math.max(streamWindowBytes, WINDOW_BYTES) };
     this.#reader = new FrameReader(this.#createFrameHandler());
@@ -242,11 +242,11 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     stream.consumedBytes += bytes;
     const isBelowThreshold = stream.consumedBytes * 2 < this.options.streamWindowBytes;
     if (isBelowThreshold || stream.isWindowFrozen || stream.closed || stream.clientHasEnded) return;
-    this.widen(stream, stream.consumedBytes);
+    this.growWindow(stream, stream.consumedBytes);
     stream.consumedBytes = 0;
   }
 
-  widen(stream: Http2Stream, bytes: number): void {
+  growWindow(stream: Http2Stream, bytes: number): void {
     this.#output.frame(FrameType.WINDOW_UPDATE, 0, stream.id, uint32s(bytes));
     stream.receiveWindow += bytes;
   }

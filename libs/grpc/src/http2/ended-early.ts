@@ -5,7 +5,7 @@ const REMEMBERED_MAX = 1000;
  * The streams that this side ended before the client had. The client may have sent frames for them before it knew, which are ignored
  * (RFC 9113, section 5.1, "closed"). On other closed streams they are errors.
  */
-export class EndedEarly {
+export class EarlyEndedStreams {
   readonly #ids = new Set<number>();
   /** All streams up to this one count as ended early, because some of them are forgotten. */
   #highestForgottenId = 0;

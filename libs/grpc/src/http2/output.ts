@@ -3,7 +3,7 @@ import { CHUNK_BYTES, type ChunkPool } from "@quorate/base";
 import { FRAME_HEAD_BYTES, writeFrameHead } from "./frames";
 
 /** Called when the socket has written some bytes, or has failed to. */
-export type Sent = (error?: Error | null) => void;
+export type WriteCallback = (error?: Error | null) => void;
 
 /** DATA frames wait while the socket buffers more than this. */
 const BUFFERED_BYTES_MAX = 256 * 1024;
@@ -13,7 +13,7 @@ const UNREAD_BYTES_MAX = 64 * 1024 * 1024;
 const COPIED_BYTES_MAX = 4 * 1024;
 
 /** Writes frames to the socket. Frames of one turn of the event loop share a system call. */
-export class Output {
+export class Http2FrameWriter {
   #chunk: Buffer | undefined;
   #usedBytes = 0;
   #isFlushDue = false;
@@ -42,7 +42,7 @@ export class Output {
    * @param sent Called when the socket has written the payload and everything before it, so the memory may be reused. Without
    * it, a payload of up to 4 KiB is copied and may be reused at once; a larger one must never change.
    */
-  frame(type: number, flags: number, stream: number, payload: Uint8Array, sent?: Sent): void {
+  frame(type: number, flags: number, stream: number, payload: Uint8Array, sent?: WriteCallback): void {
     if (!this.#isFlushDue) process.nextTick(this.#flushDue);
     this.#isFlushDue = true;
     // `sent` releases a whole buffer. The socket may still hold its earlier parts, so `sent` must wait for a real write after them.
@@ -96,14 +96,14 @@ export class Output {
     // A small remainder that must wait is copied, so that a slow connection doesn't keep a whole chunk for each.
     if (used.length * 2 < CHUNK_BYTES && this.socket.writableLength > 0) {
       this.#write(Buffer.from(used), undefined);
-      return this.chunks.giveBack(chunk);
+      return this.chunks.release(chunk);
     }
     this.#write(used, (error) => {
-      if (error == null) this.chunks.giveBack(chunk);
+      if (error == null) this.chunks.release(chunk);
     });
   }
 
-  #write(bytes: Uint8Array, sent: Sent | undefined): void {
+  #write(bytes: Uint8Array, sent: WriteCallback | undefined): void {
     if (this.socket.writable) this.socket.write(bytes, sent);
     else if (sent !== undefined) process.nextTick(sent, new Error("The connection is closed"));
   }

@@ -1,5 +1,5 @@
 import { ErrorCode, Flag, FrameType, PREFACE, Setting, settingsPayload, uint32s } from "./frames";
-import { fieldBlock, frame, GET, POST, RawClient, type Fields } from "../../testing/raw-client";
+import { fieldBlock, frame, GET, POST, RawClient, type HeaderFields } from "../../testing/raw-client";
 import type { Http2Stream } from "./stream";
 
 const {
@@ -17,7 +17,7 @@ const {
 const { ACK, END_STREAM, END_HEADERS, PADDED } = Flag;
 const UNKNOWN = 99;
 
-const headers = (stream: number, flags: number, fields: Fields = POST): Buffer =>
+const headers = (stream: number, flags: number, fields: HeaderFields = POST): Buffer =>
   frame(HEADERS, END_HEADERS | flags, stream, fieldBlock(fields));
 /** A request whose body follows. */
 const OPEN = headers(1, 0);
@@ -127,8 +127,8 @@ describe("Http2Connection and RFC 9113", () => {
     expect(await client.begin(...frames, CHECK)).toEqual([...expected, ALIVE]);
   });
 
-  const withField = (name: string, value = "x"): Fields => [...GET, [name, value]];
-  it.each<[string, Fields]>([
+  const withField = (name: string, value = "x"): HeaderFields => [...GET, [name, value]];
+  it.each<[string, HeaderFields]>([
     ["8.2.1 an upper-case name", withField("Accept")],
     ["8.2.1 a space in a name", withField("a b")],
     ["8.2.1 a colon in a name", withField("a:b")],
@@ -374,7 +374,7 @@ describe("Http2Connection and RFC 9113", () => {
   it("8.2.3 joins cookies with semicolons, and other repeated fields with commas", async () => {
     const seen: Record<string, string>[] = [];
     const client = new RawClient((_stream, request) => seen.push(request));
-    const fields: Fields = [...GET, ["cookie", "a=b"], ["x", "1"], ["cookie", "c=d"], ["x", "2"]];
+    const fields: HeaderFields = [...GET, ["cookie", "a=b"], ["x", "1"], ["cookie", "c=d"], ["x", "2"]];
     await client.begin(headers(1, END_STREAM, fields));
     expect(seen).toMatchObject([{ cookie: "a=b; c=d", x: "1, 2" }]);
   });

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import type { OutgoingHttpHeaders } from "node:http2";
-import { compactLast } from "@quorate/base";
-import type { Sent } from "./output";
+import { compactLastChunk } from "@quorate/base";
+import type { WriteCallback } from "./output";
 
 /** The connection as its streams use it. */
 export interface StreamConnection {
@@ -11,7 +11,7 @@ export interface StreamConnection {
   /** Reports that received bytes were read, so the client may send as many again. */
   consumed(stream: Http2Stream, bytes: number): void;
   /** Sends WINDOW_UPDATE, so that the client may send `bytes` more bytes. */
-  widen(stream: Http2Stream, bytes: number): void;
+  growWindow(stream: Http2Stream, bytes: number): void;
   /** Ends the stream without trailers. */
   sendEnd(stream: Http2Stream): void;
   /** Reports that END_STREAM was sent. */
@@ -51,7 +51,7 @@ export class Http2Stream extends EventEmitter {
   isWindowFrozen = false;
   /** True for HEAD: the response has no body. */
   isHead = false;
-  readonly #queue: { readonly bytes: Uint8Array; readonly sent: Sent | undefined }[] = [];
+  readonly #queue: { readonly bytes: Uint8Array; readonly sent: WriteCallback | undefined }[] = [];
   /** Bytes already sent of the first entry in the queue. */
   #sentBytes = 0;
   #queuedBytes = 0;
@@ -109,7 +109,7 @@ export class Http2Stream extends EventEmitter {
    * @param sent Called when the memory of `bytes` may be reused. If it gets an error, the socket may still read that memory.
    * @returns false if the caller should wait for "drain".
    */
-  write(bytes: Uint8Array, sent?: Sent): boolean {
+  write(bytes: Uint8Array, sent?: WriteCallback): boolean {
     this.#push(bytes, sent);
     this.connection.pump(this);
     this.#needsDrain ||= this.#queuedBytes > QUEUED_BYTES_MAX;
@@ -150,9 +150,9 @@ export class Http2Stream extends EventEmitter {
   }
 
   /** Clears {@link isWindowFrozen}, and lets the client send `bytes` more bytes at once. */
-  widen(bytes: number): void {
+  growWindow(bytes: number): void {
     this.isWindowFrozen = false;
-    if (!this.closed && !this.#clientHasEnded) this.connection.widen(this, bytes);
+    if (!this.closed && !this.#clientHasEnded) this.connection.growWindow(this, bytes);
   }
 
   /** Breaks off the request and its response. No-op on a closed stream. @param code One of RFC 9113, section 7. */
@@ -185,7 +185,7 @@ export class Http2Stream extends EventEmitter {
    *
    * @returns false if data is left.
    */
-  send(allowed: () => number, send: (part: Uint8Array, sent: Sent | undefined) => void): boolean {
+  send(allowed: () => number, send: (part: Uint8Array, sent: WriteCallback | undefined) => void): boolean {
     for (let first = this.#queue[0]; first !== undefined; first = this.#queue[0]) {
       const remainingBytes = first.bytes.length - this.#sentBytes;
       const length = Math.min(remainingBytes, allowed());
@@ -225,11 +225,11 @@ export class Http2Stream extends EventEmitter {
     }
     if (payload.length > 0) this.#received.push(payload);
     // The empty data of `callAgainOnResume` must stay empty.
-    if (this.#isPaused && this.#received.at(-2)?.length !== 0) compactLast(this.#received);
+    if (this.#isPaused && this.#received.at(-2)?.length !== 0) compactLastChunk(this.#received);
     this.#deliver();
   }
 
-  #push(bytes: Uint8Array, sent: Sent | undefined): void {
+  #push(bytes: Uint8Array, sent: WriteCallback | undefined): void {
     if (this.closed || this.isHead) {
       if (sent !== undefined) process.nextTick(sent);
       return;

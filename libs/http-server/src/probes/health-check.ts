@@ -1,12 +1,12 @@
 /** Receives the result of a health check: the reason for its failure, or `undefined` if it has passed. */
-export type HealthVerdict = (fault: string | undefined) => void;
+export type HealthResultCallback = (fault: string | undefined) => void;
 
 /** A named check. A probe such as `/readyz` consists of several. */
 export interface HealthCheck {
   /** Part of the URL, as in `/readyz/NAME`, and a value for `?exclude=`. */
   readonly name: string;
   /** Runs the check, and calls `done` once, synchronously or later. */
-  run(done: HealthVerdict): void;
+  run(done: HealthResultCallback): void;
 }
 
 /**
@@ -14,15 +14,15 @@ export interface HealthCheck {
  *
  * @param findFault Returns the reason for a failure, or `undefined` if the check passes.
  */
-export function instantCheck(name: string, findFault: () => string | undefined): HealthCheck {
+export function synchronousCheck(name: string, findFault: () => string | undefined): HealthCheck {
   return { name, run: (done) => done(findFault()) };
 }
 
 /** A readiness check that fails once the process begins to shut down. The process still serves for a while, so that load balancers can move clients to other processes first. */
-export class StopNotice {
+export class ShutdownState {
   #isStopping = false;
 
-  readonly check = instantCheck("not_stopping", () =>
+  readonly check = synchronousCheck("not_stopping", () =>
     this.#isStopping ? "this process was asked to end" : undefined,
   );
 
@@ -30,7 +30,7 @@ export class StopNotice {
     return this.#isStopping;
   }
 
-  give(): void {
+  beginShutdown(): void {
     this.#isStopping = true;
   }
 }
@@ -41,7 +41,7 @@ export class StopNotice {
  * @param status Returns the status of the transport.
  */
 export function brokerCheck(status: () => string): HealthCheck {
-  return instantCheck("broker_connection", () =>
+  return synchronousCheck("broker_connection", () =>
     status() === "connected" ? undefined : "no connection to a broker",
   );
 }

@@ -4,20 +4,20 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { checkProbeOptions } from "@quorate/options";
 import { testCertificate, testKey } from "@quorate/testing";
-import { instantCheck, StopNotice } from "./health-check";
+import { synchronousCheck, ShutdownState } from "./health-check";
 import { ListenError } from "../listen";
-import { PageServer, pageServerOptions } from "./page-server";
+import { ProbeServer, probeServerOptions } from "./page-server";
 
 const ANY_PORT = "http://127.0.0.1:0";
 
 describe("PageServer", () => {
-  const stopNotice = new StopNotice();
+  const stopNotice = new ShutdownState();
   let fault: string | undefined = "no node feeds it";
-  let server: PageServer;
+  let server: ProbeServer;
 
   beforeAll(async () => {
-    const ready = [instantCheck("feed", () => fault), stopNotice.check];
-    server = await PageServer.listen({ urls: [ANY_PORT] }, { ready });
+    const ready = [synchronousCheck("feed", () => fault), stopNotice.check];
+    server = await ProbeServer.listen({ urls: [ANY_PORT] }, { ready });
   });
 
   afterAll(() => server[Symbol.asyncDispose]());
@@ -41,12 +41,12 @@ describe("PageServer", () => {
   it("refuses a taken address, also one from a variable that other processes read too", async () => {
     const url = `http://127.0.0.1:${server.ports[0]}`;
     const env = jest.replaceProperty(process, "env", { QUORATE_LISTEN_METRICS_URLS: url });
-    const second = PageServer.listen({ urls: [url] }, { ready: [] }).finally(() => env.restore());
+    const second = ProbeServer.listen({ urls: [url] }, { ready: [] }).finally(() => env.restore());
     await expect(second).rejects.toMatchObject({ name: "ListenError", isInUse: true });
   });
 
   it("is alive but not ready after it was asked to stop", async () => {
-    stopNotice.give();
+    stopNotice.beginShutdown();
     expect(await get("/readyz/not_stopping")).toEqual([
       503,
       "[-]not_stopping failed: this process was asked to end\n",
@@ -86,7 +86,7 @@ describe("PageServer", () => {
     expect(checkProbeOptions({ ...options, keyFile: undefined })).toEqual([
       "--cert-file and --key-file need each other",
     ]);
-    await using encrypted = await PageServer.listen(pageServerOptions(options), { ready: [] });
+    await using encrypted = await ProbeServer.listen(probeServerOptions(options), { ready: [] });
     const [port, plainPort] = encrypted.ports;
     const ask = (client: RequestOptions) =>
       new Promise<number | undefined>((resolve, reject) => {
@@ -105,6 +105,6 @@ describe("PageServer", () => {
 
   it("fails if its address is in use", async () => {
     const url = `http://127.0.0.1:${server.ports[0]}`;
-    await expect(PageServer.listen({ urls: [ANY_PORT, url] }, { ready: [] })).rejects.toThrow(ListenError);
+    await expect(ProbeServer.listen({ urls: [ANY_PORT, url] }, { ready: [] })).rejects.toThrow(ListenError);
   });
 });

@@ -2,18 +2,18 @@ import type { Server as HttpServer } from "node:http";
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { systemClock, utf8 } from "@quorate/base";
 import { isEncryptedUrl, toTlsOptions, type TlsSettings } from "@quorate/options";
-import { exportMetrics, MetricRegistry, METRICS_CONTENT_TYPE, PROCESS_FILES } from "@quorate/telemetry";
+import { exportMetrics, MetricRegistry, METRICS_CONTENT_TYPE, FILE_DESCRIPTORS } from "@quorate/telemetry";
 import { TlsTermination, type TlsDependencies, type TlsOptions } from "@quorate/tls";
 import { registerProcessMetrics } from "./process-metrics";
 import { sendResponse } from "../http-exchange";
 import type { HealthCheck } from "./health-check";
 import { HttpAccess, type ConnectionHandler } from "../http-access";
 import { createHttp1Server } from "../http1-server";
-import { listenOn, planListeners } from "../listen";
-import { pageHandler } from "../page-handler";
-import { healthPage, probePages, runChecks } from "./probe-pages";
+import { listenOn, registerListenUrls } from "../listen";
+import { createGetRouter } from "../page-handler";
+import { healthRoute, probeRoutes, runHealthChecks } from "./probe-pages";
 
-export interface PageServerOptions {
+export interface ProbeServerOptions {
   /** Addresses `http://HOST:PORT` or `https://HOST:PORT`; port 0 takes a free one. An empty list serves nothing. */
   readonly urls: readonly string[];
   /** The TLS settings for the `https://` addresses. */
@@ -21,13 +21,13 @@ export interface PageServerOptions {
 }
 
 /** Extracts the probe server's options from a service's settings. */
-export function pageServerOptions(
+export function probeServerOptions(
   options: TlsSettings & { readonly listenMetricsUrls?: readonly string[] | undefined },
-): PageServerOptions {
+): ProbeServerOptions {
   return { urls: options.listenMetricsUrls ?? [], tls: toTlsOptions(options) };
 }
 
-export interface PageServerDependencies {
+export interface ProbeServerDependencies {
   /** The checks of `/readyz` and `/health`. */
   readonly ready: readonly HealthCheck[];
   /** The checks of `/livez`, for faults that only a restart can fix. Default: none. */
@@ -46,7 +46,7 @@ const CONNECTIONS_MAX = 256;
  * Serves `/livez`, `/readyz`, `/health` and `/metrics` of a process that serves nothing else over HTTP. `/livez` fails only for
  * faults that a restart can fix. The same metrics are exported by OTLP, also if the server has no address.
  */
-export class PageServer implements AsyncDisposable {
+export class ProbeServer implements AsyncDisposable {
   readonly #listeners: Server[] = [];
   readonly #http: HttpServer;
   readonly #tls: TlsTermination | undefined;
@@ -75,25 +75,25 @@ export class PageServer implements AsyncDisposable {
    * @throws {TlsFilesError} A certificate or key is invalid.
    */
   static async listen(
-    { urls, tls }: PageServerOptions,
-    { ready, live = [], registry = new MetricRegistry(), logger }: PageServerDependencies,
-  ): Promise<PageServer> {
+    { urls, tls }: ProbeServerOptions,
+    { ready, live = [], registry = new MetricRegistry(), logger }: ProbeServerDependencies,
+  ): Promise<ProbeServer> {
     registerProcessMetrics(registry);
     const routes = new Map([
-      healthPage(registry, (_query, report) =>
-        runChecks(ready, (faults) => report(faults.find((fault) => fault !== undefined))),
+      healthRoute(registry, (_query, report) =>
+        runHealthChecks(ready, (faults) => report(faults.find((fault) => fault !== undefined))),
       ),
-      ...probePages("livez", live, registry),
-      ...probePages("readyz", ready, registry),
+      ...probeRoutes("livez", live, registry),
+      ...probeRoutes("readyz", ready, registry),
       [
         "/metrics",
         (_request, response) => sendResponse(response, 200, METRICS_CONTENT_TYPE, utf8(registry.text())),
       ],
     ]);
-    const handler = new HttpAccess({ ownUrls: urls, isFixed: true }).guard(pageHandler(routes));
-    const server = new PageServer(handler, urls.some(isEncryptedUrl) ? tls : undefined, logger);
+    const handler = new HttpAccess({ ownUrls: urls, lacksAccessFlags: true }).guard(createGetRouter(routes));
+    const server = new ProbeServer(handler, urls.some(isEncryptedUrl) ? tls : undefined, logger);
     try {
-      planListeners(urls);
+      registerListenUrls(urls);
       for (const url of urls) await server.#listen(url);
     } catch (error) {
       await server[Symbol.asyncDispose]();
@@ -116,8 +116,8 @@ export class PageServer implements AsyncDisposable {
 
   async #listen(url: string): Promise<void> {
     const listener = createServer({ allowHalfOpen: true }, (socket) => {
-      if (!PROCESS_FILES.admit(socket, "monitoring")) socket.destroy();
-      else if (isEncryptedUrl(url)) this.#tls!.take(socket);
+      if (!FILE_DESCRIPTORS.admit(socket, "monitoring")) socket.destroy();
+      else if (isEncryptedUrl(url)) this.#tls!.accept(socket);
       else this.#http.emit("connection", socket);
     });
     listener.maxConnections = CONNECTIONS_MAX;

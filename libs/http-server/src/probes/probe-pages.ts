@@ -7,18 +7,18 @@ import type { HealthCheck } from "./health-check";
 export type Probe = "livez" | "readyz";
 
 /** An HTTP path with its handler. */
-export type Page = readonly [path: string, handler: HttpHandler];
+export type GetRoute = readonly [path: string, handler: HttpHandler];
 
 /**
  * Returns the route of a probe, with etcd's `?verbose` and `?exclude=NAME`, and a route for each of its checks.
  *
  * @param checks In the order in which they are shown. A probe without checks always succeeds.
  */
-export function probePages(probe: Probe, checks: readonly HealthCheck[], registry: MetricRegistry): Page[] {
+export function probeRoutes(probe: Probe, checks: readonly HealthCheck[], registry: MetricRegistry): GetRoute[] {
   const instrumentedChecks = checks.map((check) => withMetrics(probe, check, registry));
   return [
     [`/${probe}`, probeHandler(instrumentedChecks)],
-    ...instrumentedChecks.map((check): Page => [`/${probe}/${check.name}`, probeHandler([check])]),
+    ...instrumentedChecks.map((check): GetRoute => [`/${probe}/${check.name}`, probeHandler([check])]),
   ];
 }
 
@@ -27,10 +27,10 @@ export function probePages(probe: Probe, checks: readonly HealthCheck[], registr
  *
  * @param checkHealth Checks the health for one request, and calls `report` with the reason for a failure, if any.
  */
-export function healthPage(
+export function healthRoute(
   registry: MetricRegistry,
   checkHealth: (query: URLSearchParams, report: (reason: string | undefined, warning?: string) => void) => void,
-): Page {
+): GetRoute {
   const success = registry.counter(
     "etcd_server_health_success",
     "Requests to /health that were answered as healthy.",
@@ -55,7 +55,7 @@ export function healthPage(
  *
  * @param done Gets their results in the order of `checks`, once all have finished.
  */
-export function runChecks(
+export function runHealthChecks(
   checks: readonly HealthCheck[],
   done: (faults: readonly (string | undefined)[]) => void,
 ): void {
@@ -106,7 +106,7 @@ function probeHandler(checks: readonly HealthCheck[]): HttpHandler {
     const query = queryOf(request);
     const excluded = query.getAll("exclude");
     const selectedChecks = checks.filter(({ name }) => !excluded.includes(name));
-    runChecks(selectedChecks, (faults) => sendProbeResult(response, selectedChecks, faults, query.has("verbose")));
+    runHealthChecks(selectedChecks, (faults) => sendProbeResult(response, selectedChecks, faults, query.has("verbose")));
   };
 }
 

@@ -1,6 +1,6 @@
 import { decodeValue } from "../decoding/decode-value";
 import type { DisplayOptions } from "../decoding/describe-object";
-import { isKeyOfSecret, secretPaths, type MemberPath } from "../decoding/secrets";
+import { isKeyOfSecret, secretPaths, type PropertyPath } from "../decoding/secrets";
 import { sameBytes, validText } from "../json/byte-text";
 import { parseJson, textAt, type JsonObject } from "../json/json";
 import { kindSchema } from "../schema/schema";
@@ -84,7 +84,7 @@ function compareObjects(before: JsonObject, after: JsonObject, options: CompareO
 }
 
 /** True if a difference lies inside a path, or contains it. */
-function overlaps({ path }: JsonDifference, other: MemberPath): boolean {
+function overlaps({ path }: JsonDifference, other: PropertyPath): boolean {
   return other.every((name, index) => index >= path.length || path[index] === name);
 }
 

@@ -3,7 +3,7 @@
  * Kubernetes' conventions: text is written as byte strings, and real bytes have the tag for base64.
  */
 import { base64Text, utf8Text } from "../json/byte-text";
-import { DEPTH_MAX, integerJson, setMember, type Json } from "../json/json";
+import { DEPTH_MAX, integerJson, setProperty, type Json } from "../json/json";
 
 const MAJOR = { unsigned: 0, negative: 1, bytes: 2, text: 3, list: 4, map: 5, tag: 6, simple: 7 };
 const BASE64_TAG = 22;
@@ -46,7 +46,7 @@ export function decodeCbor(bytes: Uint8Array): Json | undefined {
         for (let done = 0; done < count; done += 1) {
           const name = readItem(depth + 1);
           if (typeof name !== "string") throw new RangeError("A member's name is no text.");
-          setMember(object, name, readItem(depth + 1));
+          setProperty(object, name, readItem(depth + 1));
         }
         return object;
       }

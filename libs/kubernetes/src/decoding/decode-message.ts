@@ -4,7 +4,7 @@
  * Nothing is dropped. A field that the schema lacks, or whose bytes don't fit its type, appears under its number, as in `#17`.
  */
 import { base64Text, utf8Text, validText } from "../json/byte-text";
-import { parseJson, setMember, valueAt, type Json, type JsonObject } from "../json/json";
+import { parseJson, setProperty, valueAt, type Json, type JsonObject } from "../json/json";
 import { messageSchema, parseFields, type FieldSchema, type MessageSchema } from "../schema/schema";
 import { protobufFields, varintValue, WIRE_TYPE, type ProtobufField } from "./protobuf-fields";
 
@@ -67,7 +67,7 @@ function addEntry(object: Record<string, Json>, entry: ProtobufField, { name, ty
   const key = decodeField(keyField, "string");
   const value = decodeField(valueField ?? { ...entry, bytes: new Uint8Array(0) }, type);
   if (typeof key !== "string" || value === undefined) return false;
-  setMember((object[name!] ??= {}) as Record<string, Json>, key, value);
+  setProperty((object[name!] ??= {}) as Record<string, Json>, key, value);
   return true;
 }
 

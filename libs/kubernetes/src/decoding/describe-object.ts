@@ -2,7 +2,7 @@ import { printable } from "@quorate/base";
 import { objectAt, textAt, type JsonObject } from "../json/json";
 import { yamlText } from "../json/yaml-text";
 import { decodeValue } from "./decode-value";
-import { isKeyOfSecret, secretPaths, withHidden } from "./secrets";
+import { isKeyOfSecret, secretPaths, redact } from "./secrets";
 
 export interface DisplayOptions {
   /** Shows a Secret's data, and the annotations that repeat them. */
@@ -44,7 +44,7 @@ export function describeObject(
     return isHidden ? { ...unreadable, title: "A Secret that can't be decoded", hasHidden: true } : undefined;
   }
   const paths = showSecrets ? [] : secretPaths([stored.object]);
-  const visible = withHidden(stored.object, paths);
+  const visible = redact(stored.object, paths);
   const metadata = objectAt(visible, "metadata");
   const object =
     revision === undefined || metadata === undefined

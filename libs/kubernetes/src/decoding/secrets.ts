@@ -1,10 +1,10 @@
 /** Decides which parts of a value are secret. */
 import { decodeBase64Text } from "../json/byte-text";
-import { isObject, objectAt, setMember, textAt, valueAt, type Json, type JsonObject } from "../json/json";
+import { isObject, objectAt, setProperty, textAt, valueAt, type Json, type JsonObject } from "../json/json";
 import { parseRegistryKey } from "../schema/registry-key";
 
 /** A path of property names, starting at the root of an object. */
-export type MemberPath = readonly string[];
+export type PropertyPath = readonly string[];
 
 const HIDDEN = "(hidden)";
 /** The properties of a Secret that may be shown. All others are hidden, so a property that the schema lacks is safe too. */
@@ -24,9 +24,9 @@ export function isKeyOfSecret(key: string, prefix?: string): boolean {
  * Returns the secret parts of some versions of one object: a Secret's entries, and the annotations that repeat them. An annotation that
  * repeats the data of any version is secret in all of them.
  */
-export function secretPaths(versions: readonly JsonObject[]): MemberPath[] {
+export function secretPaths(versions: readonly JsonObject[]): PropertyPath[] {
   if (!versions.some(isSecret)) return [];
-  const paths: MemberPath[] = [];
+  const paths: PropertyPath[] = [];
   const texts = new Set<string>();
   for (const [name, member] of versions.flatMap((version) => Object.entries(version))) {
     if (PUBLIC_PROPERTIES.has(name)) continue;
@@ -47,13 +47,13 @@ export function secretPaths(versions: readonly JsonObject[]): MemberPath[] {
 }
 
 /** Returns a copy of an object in which the value at each of `paths` is replaced by a placeholder. */
-export function withHidden(object: JsonObject, paths: readonly MemberPath[]): JsonObject {
+export function redact(object: JsonObject, paths: readonly PropertyPath[]): JsonObject {
   const copy = { ...object };
   for (const [name, group] of Map.groupBy(paths, (path) => path[0]!)) {
     const member = valueAt(object, name);
     const inner = group.map((path) => path.slice(1));
     const hidesAll = !isObject(member) || inner.some((path) => path.length === 0);
-    if (member !== undefined) setMember(copy, name, hidesAll ? HIDDEN : withHidden(member, inner));
+    if (member !== undefined) setProperty(copy, name, hidesAll ? HIDDEN : redact(member, inner));
   }
   return copy;
 }

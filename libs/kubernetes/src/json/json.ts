@@ -42,7 +42,7 @@ export function listAt(json: Json | undefined, ...path: readonly string[]): read
 }
 
 /** Sets a property whose name comes from user data. A plain assignment would lose a property named `__proto__`. */
-export function setMember(object: Record<string, Json>, name: string, value: Json): void {
+export function setProperty(object: Record<string, Json>, name: string, value: Json): void {
   if (name !== "__proto__") object[name] = value;
   else Object.defineProperty(object, name, { value, enumerable: true, writable: true, configurable: true });
 }

@@ -1,31 +1,31 @@
-import { activeWith, effectsOf, NO_EFFECT, reviewed, createReviewInput } from "../../testing/running-member";
+import { activeRecordWith, effectsOf, NO_EFFECT, runReview, createReviewInput } from "../../testing/running-member";
 import {
-  advised,
+  nextStepWithAdvice,
   createStartInput,
   FLAGS,
   serverInfo,
   IDENTITY,
   LEADER,
   LINEAGE,
-  next,
-  usedWith,
+  decideNext,
+  usedDirectoryWith,
 } from "../../testing/starting-member";
-import type { PeerServerInfo, Notice, ReviewInput } from "../facts";
+import type { PeerServerInfo, PeerLeaderNotice, ReviewInput } from "../facts";
 import { observe } from "../observations";
-import type { Vacated } from "../record";
-import { leftUrls, mergeVacated, recordAfterMove, stillVacated } from "./moves";
+import type { VacatedAddress } from "../record";
+import { abandonedPeerUrls, mergeVacated, recordAfterMove, stillVacated } from "./moves";
 
 const own = (...urls: string[]) => urls.map((url) => ({ memberId: 1n, url }));
 const moving = (from: string[], to: string[], vacated = own()) =>
-  createStartInput({ peerUrls: to }, usedWith({ addresses: { own: from, vacated } }));
+  createStartInput({ peerUrls: to }, usedDirectoryWith({ addresses: { own: from, vacated } }));
 
 describe("a starting member", () => {
   it("has left the addresses that neither it nor another member has now", () => {
-    expect(leftUrls(moving(["a", "b", "http://m2"], ["b", "c"]), IDENTITY)).toEqual(["a"]);
+    expect(abandonedPeerUrls(moving(["a", "b", "http://m2"], ["b", "c"]), IDENTITY)).toEqual(["a"]);
   });
 
   it("has left none if it starts at the address of another member", () => {
-    expect(leftUrls(moving(["a"], ["c", "http://m2"]), IDENTITY)).toEqual([]);
+    expect(abandonedPeerUrls(moving(["a"], ["c", "http://m2"]), IDENTITY)).toEqual([]);
   });
 
   it("has returned if one of its addresses is a vacated one", () => {
@@ -44,13 +44,13 @@ describe("a starting member", () => {
 
 describe("a member with data at a new address", () => {
   const vacated = own("http://old");
-  const withVacated = (known: Vacated[] | undefined) =>
-    usedWith({ addresses: { own: ["http://old"], vacated: known } });
+  const withVacated = (known: VacatedAddress[] | undefined) =>
+    usedDirectoryWith({ addresses: { own: ["http://old"], vacated: known } });
 
   it("notes the old one first, and then says that its data may be a clone", () => {
-    expect(next({}, withVacated(undefined))).toEqual({ kind: "write", ...withVacated(vacated) });
+    expect(decideNext({}, withVacated(undefined))).toEqual({ kind: "write", ...withVacated(vacated) });
     const alone = { record: { ...withVacated(vacated).record, identity: { ...IDENTITY, peers: [] } } };
-    expect(advised({}, alone)).toMatchObject({
+    expect(nextStepWithAdvice({}, alone)).toMatchObject({
       warnings: [{ kind: "moved", from: ["http://old"] }],
       texts: [expect.stringMatching(/http:..old.*--force-new-cluster/)],
     });
@@ -58,7 +58,7 @@ describe("a member with data at a new address", () => {
 
   it("forgets all vacated addresses when it returns to one", () => {
     const directory = withVacated([...vacated, { memberId: 2n, url: "http://m2" }]);
-    expect(next({ peerUrls: ["http://old"] }, directory)).toEqual({ kind: "write", ...withVacated(undefined) });
+    expect(decideNext({ peerUrls: ["http://old"] }, directory)).toEqual({ kind: "write", ...withVacated(undefined) });
   });
 });
 
@@ -72,13 +72,13 @@ describe("a running member", () => {
     { id: 2n, peerUrls: ["m2"] },
   ];
   const notices = [{ ...LEADER, peerUrls: ["other", "m2"] }];
-  const flags = { ...FLAGS, peerUrls: ["new"], givenPeers: [] };
+  const flags = { ...FLAGS, peerUrls: ["new"], seedPeerUrls: [] };
 
   it.each<[string, Partial<ReviewInput>, boolean]>([
     ["all members are where the list says", { responses: { notices } }, false],
     [
       "its flags still name the address",
-      { responses: { notices }, flags: { ...flags, givenPeers: ["http://old"] } },
+      { responses: { notices }, flags: { ...flags, seedPeerUrls: ["http://old"] } },
       true,
     ],
     ["it knows no members yet", { members: [] }, true],
@@ -91,7 +91,7 @@ describe("a running member", () => {
       false,
     ],
   ])("knows whether a move is over if %s", (_, more, isKept) => {
-    const record = activeWith({ vacated: own("http://old") });
+    const record = activeRecordWith({ vacated: own("http://old") });
     const facts = createReviewInput({ flags, members, record, lineage: LINEAGE, ...more });
     expect(stillVacated(facts, observe(facts))).toEqual(isKept ? own("http://old") : []);
   });
@@ -99,12 +99,12 @@ describe("a running member", () => {
 
 describe("a running member that has moved", () => {
   const [mine, other] = [1n, 2n].map((memberId) => ({ memberId, url: `http://m${memberId}` })) as [
-    Vacated,
-    Vacated,
+    VacatedAddress,
+    VacatedAddress,
   ];
   const members = [mine, other].map(({ memberId, url }) => ({ id: memberId, peerUrls: [url] }));
   const at = (name: string, more = {}): PeerServerInfo => serverInfo(name, { brokerCluster: "c~9", ...more });
-  const notice = (url: string, ...vacated: Vacated[]): Notice => ({
+  const notice = (url: string, ...vacated: VacatedAddress[]): PeerLeaderNotice => ({
     sender: 2n,
     name: "m2",
     term: 1,
@@ -113,22 +113,22 @@ describe("a running member that has moved", () => {
     vacated,
   });
   const moved = (heard: ReviewInput["responses"], more: Partial<ReviewInput> = {}) =>
-    reviewed({ record: activeWith({ vacated: [mine] }), members, responses: heard, ...more });
-  const changed = (...vacated: Vacated[]) => ({
+    runReview({ record: activeRecordWith({ vacated: [mine] }), members, responses: heard, ...more });
+  const changed = (...vacated: VacatedAddress[]) => ({
     changes: [{ kind: "set-addresses", addresses: { vacated } }],
     restarts: false,
   });
 
   it("calls a peer that answers, unless its original does too", () => {
-    expect(moved({ serverInfos: [at("m2")] })).toMatchObject({ calls: ["http://m2"], otherCluster: undefined });
+    expect(moved({ serverInfos: [at("m2")] })).toMatchObject({ urlsToDial: ["http://m2"], otherCluster: undefined });
     expect(moved({ serverInfos: [at("m1"), at("m2")] })).toMatchObject({
-      calls: [],
+      urlsToDial: [],
       otherCluster: { twin: "original", mayBeIdle: true },
     });
   });
 
   it("remembers what another member has vacated, until that one says otherwise", () => {
-    const record = activeWith({ vacated: [mine, other] });
+    const record = activeRecordWith({ vacated: [mine, other] });
     expect(effectsOf(moved({ notices: [notice("http://new2", other)] }))).toEqual(changed(mine, other));
     expect(effectsOf(moved({}, { record }))).toEqual(NO_EFFECT);
     expect(effectsOf(moved({ notices: [notice("http://new2")] }, { record }))).toEqual(changed(mine));

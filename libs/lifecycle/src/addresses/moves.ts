@@ -16,7 +16,7 @@
  */
 import type { StartInput, RunningMember } from "../facts";
 import { lastListenedUrls, type Observations, type AddressAnnouncement } from "../observations";
-import { vacatedUrls, withAddresses, type Identity, type MemberRecord, type Vacated } from "../record";
+import { vacatedUrls, withAddresses, type Identity, type MemberRecord, type VacatedAddress } from "../record";
 
 /** The most vacated addresses that a member remembers. A member with a new address at each start keeps its first ones, which the member list is most likely to have. */
 const VACATED_MAX = 8;
@@ -29,14 +29,14 @@ export function recordAfterMove(input: StartInput, identity: Identity): MemberRe
   // The member has moved back to a vacated address. If all members did that and kept these addresses, they would take each other for their originals.
   if (input.flags.peerUrls.some((url) => knownVacated.includes(url)))
     return withAddresses(record, { vacated: undefined });
-  const newlyVacated = leftUrls(input, identity).filter((url) => !knownVacated.includes(url));
+  const newlyVacated = abandonedPeerUrls(input, identity).filter((url) => !knownVacated.includes(url));
   if (newlyVacated.length === 0 || vacated.length >= VACATED_MAX) return undefined;
   const { memberId } = identity;
   return withAddresses(record, { vacated: [...vacated, ...newlyVacated.map((url) => ({ memberId, url }))] });
 }
 
 /** Returns the peer URLs of the member's last start that it no longer has, and that no peer has taken. */
-export function leftUrls(input: StartInput, { peers }: Identity): string[] {
+export function abandonedPeerUrls(input: StartInput, { peers }: Identity): string[] {
   const { peerUrls } = input.flags;
   // This member runs at a peer's address, so the other members will connect to it whatever it does itself.
   if (peerUrls.some((url) => peers.includes(url))) return [];
@@ -47,7 +47,7 @@ export function leftUrls(input: StartInput, { peers }: Identity): string[] {
 export function stillVacated(
   { memberId, flags, members, record }: RunningMember,
   { peers, selfUrls }: Pick<Observations, "peers" | "selfUrls">,
-): Vacated[] {
+): VacatedAddress[] {
   const self = { sender: memberId, peerUrls: flags.peerUrls, vacated: record.addresses.vacated };
   const announcements = [self, ...peers.announcements];
   // A member that only advertises another name for its machine still answers under the former one.
@@ -57,16 +57,16 @@ export function stillVacated(
     members.every(({ id, peerUrls }) =>
       announcements.some((member) => member.sender === id && member.peerUrls?.some((url) => peerUrls.includes(url))),
     );
-  const isReassigned = (vacated: Vacated): boolean =>
+  const isReassigned = (vacated: VacatedAddress): boolean =>
     members.some(({ id, peerUrls }) => id !== vacated.memberId && peerUrls.includes(vacated.url));
   return mergeVacated(announcements).filter(
     (vacated) =>
-      !inUse.includes(vacated.url) && !isReassigned(vacated) && (!isListCurrent || flags.givenPeers.includes(vacated.url)),
+      !inUse.includes(vacated.url) && !isReassigned(vacated) && (!isListCurrent || flags.seedPeerUrls.includes(vacated.url)),
   );
 }
 
 /** Merges the vacated addresses that several members report. If a moved member is itself among the senders, only its own report counts for its moves. */
-export function mergeVacated(announcements: readonly AddressAnnouncement[]): Vacated[] {
+export function mergeVacated(announcements: readonly AddressAnnouncement[]): VacatedAddress[] {
   const reported = announcements.flatMap(({ sender, vacated = [] }) =>
     vacated.filter(({ memberId }) => memberId === sender || !announcements.some((other) => other.sender === memberId)),
   );

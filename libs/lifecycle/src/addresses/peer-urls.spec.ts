@@ -1,7 +1,7 @@
 import { SERVING } from "../../testing/recovered-cluster";
-import { IDENTITY, RUN } from "../../testing/starting-member";
+import { IDENTITY, USED_RECORD } from "../../testing/starting-member";
 import { ACTIVE_RECORD } from "../record";
-import { isRelistedByForce, membersToCall, urlsAfterRecovery, watchedUrls } from "./peer-urls";
+import { forceReplacesPeerUrls, membersToDial, urlsAfterRecovery, watchedUrls } from "./peer-urls";
 
 describe("a running member", () => {
   it("watches the members, or the peers of its record, and all that it has left", () => {
@@ -17,7 +17,7 @@ describe("a running member", () => {
 
   it("in a split brain looks for the predecessor at addresses that it no longer lists", () => {
     const identity = { ...IDENTITY, clusterId: 9n, peers: [] };
-    const record = { ...RUN, identity, addresses: { predecessorPeers: ["http://m3"] } };
+    const record = { ...USED_RECORD, identity, addresses: { predecessorPeers: ["http://m3"] } };
     expect(watchedUrls({ record, members: [] })).toEqual([]);
     expect(watchedUrls({ record: { ...record, splitBrain: SERVING }, members: [] })).toEqual(["http://m3"]);
   });
@@ -50,12 +50,12 @@ it.each([
   ["a", "ab", "b"],
 ])("the member of address a runs at %s and has called %s, so it calls %s", (url, called, calls) => {
   const members = ["a", "b"].map((listed, at) => ({ id: BigInt(at + 1), peerUrls: [listed] }));
-  const chosen = membersToCall({ id: 1n, peerUrls: [url] }, members, Array.from(called));
+  const chosen = membersToDial({ id: 1n, peerUrls: [url] }, members, Array.from(called));
   expect(chosen.flatMap(({ peerUrls }) => peerUrls).join("")).toBe(calls);
 });
 
 it("the only member calls nobody, also after a swap", () => {
-  expect(membersToCall({ id: 1n, peerUrls: ["b"] }, [{ id: 1n, peerUrls: ["a"] }], ["a", "b"])).toEqual([]);
+  expect(membersToDial({ id: 1n, peerUrls: ["b"] }, [{ id: 1n, peerUrls: ["a"] }], ["a", "b"])).toEqual([]);
 });
 
 it.each([
@@ -69,6 +69,6 @@ it.each([
   "the member of address a is forced at %s, with a new name: %s; the list changes: %s",
   (url, isRenamed, changes) => {
     const members = ["a", "b"].map((listed, at) => ({ id: BigInt(at + 1), peerUrls: [listed] }));
-    expect(isRelistedByForce({ id: 1n, peerUrls: [url] }, members, isRenamed)).toBe(changes);
+    expect(forceReplacesPeerUrls({ id: 1n, peerUrls: [url] }, members, isRenamed)).toBe(changes);
   },
 );

@@ -5,7 +5,7 @@ export * from "./notes";
 export * from "./recovery-texts";
 export * from "./refusals";
 export * from "./remedy";
-export { retirementText, type Unfitness } from "./unfit-data";
+export { retirementText, type UnusableDataReason } from "./unfit-data";
 export {
   copiesText,
   describeWait,

@@ -1,14 +1,14 @@
 import { hexId } from "@quorate/base";
 import type { ExtraWrites } from "../record";
-import { keptRevisionsText, remedyText } from "./remedy";
-import { unfitnessText, type Unfitness } from "./unfit-data";
+import { revisionRangeText, remedyText } from "./remedy";
+import { unusableDataText, type UnusableDataReason } from "./unfit-data";
 
 /** What a starting member logs as a warning. */
 export type StartWarning =
   | { readonly kind: "admitted"; readonly memberId: bigint }
   | { readonly kind: "recovery-cancelled" }
   | { readonly kind: "unused-log-quarantined" }
-  | { readonly kind: "state-quarantined" | "data-quarantined"; readonly unfitness: Unfitness }
+  | { readonly kind: "state-quarantined" | "data-quarantined"; readonly dataProblem: UnusableDataReason }
   | {
       readonly kind: "member-quarantined";
       readonly after: "recovery" | "failover" | "cancellation";
@@ -40,13 +40,13 @@ export function startWarningText(warning: StartWarning): string {
     case "unused-log-quarantined":
       return "the files of a first start under another id are quarantined";
     case "state-quarantined":
-      return `healing: the corrupt state is quarantined, and is fetched again: ${unfitnessText(warning.unfitness)}`;
+      return `healing: the corrupt state is quarantined, and is fetched again: ${unusableDataText(warning.dataProblem)}`;
     case "data-quarantined":
-      return `healing: the old data are quarantined: ${unfitnessText(warning.unfitness)}`;
+      return `healing: the old data are quarantined: ${unusableDataText(warning.dataProblem)}`;
     case "member-quarantined": {
       const { after, extraWrites } = warning;
       const loss = extraWrites
-        ? ` They hold ${keptRevisionsText(extraWrites)}, which the new cluster may lack`
+        ? ` They hold ${revisionRangeText(extraWrites)}, which the new cluster may lack`
         : "";
       return `${WHY_MEMBER_LEAVES[after]}, so it quarantines its data and joins the ${after === "cancellation" ? "former" : "new"} one.${loss}`;
     }

@@ -5,10 +5,10 @@ import {
   type Alternative,
   type LossReport,
   type LostWrites,
-  type Obstacle,
+  type IntentObstacle,
   type SignOfLife,
 } from "../recovery";
-import { keptRevisionsText } from "./remedy";
+import { revisionRangeText } from "./remedy";
 
 /** Says how old the newest write of a copy is. The last heartbeat doesn't show that, because a lagging member still gets its leader's heartbeats. */
 export function ageText(writtenAt: number | undefined, now: number): string {
@@ -24,11 +24,11 @@ function formatAge(seconds: number): string {
 }
 
 /** The notice that tells the operator how every recovery affects applications. */
-export const AFTERMATH =
+export const RECOVERY_EFFECTS_TEXT =
   "All earlier revisions count as compacted, so watchers and caches read anew. Leases can't be renewed, and run out. Users must log in again.";
 
 /** The text for each reason to drop a recovery intent. */
-export const OBSTACLE_TEXTS: Readonly<Record<Obstacle, string>> = {
+export const OBSTACLE_TEXTS: Readonly<Record<IntentObstacle, string>> = {
   unreadable: "its data can't be used",
   "other-cluster": "its data belong to another cluster now",
   corrupt: "its data are corrupt",
@@ -63,7 +63,7 @@ export function lossLines(report: LossReport): string[] {
   ].filter((line) => line !== false);
 }
 
-function alternativeLines({ chosen: { name }, lost, lacksAny: lacksAnyWrites }: Alternative): string[] {
+function alternativeLines({ chosen: { name }, lost, lacksAnyWrites }: Alternative): string[] {
   return lost.length === 0
     ? [`With --use ${name}, no copy above has more${lacksAnyWrites ? ", except what was given up earlier" : ""}.`]
     : [`With --use ${name} instead:`, ...lost.map((writes) => `  ${lostWritesText(writes)}`)];
@@ -81,14 +81,14 @@ function lostWritesText({ copy, loss, isSerious }: LostWrites): string {
           : `It can't be known which of them this copy has, too.`;
       const committedRevision = committed?.revision ?? toRevision;
       return [
-        `LOST: what ${name} has beyond this copy: ${keptRevisionsText({ fromRevision, toRevision })}${unappliedText}.`,
+        `LOST: what ${name} has beyond this copy: ${revisionRangeText({ fromRevision, toRevision })}${unappliedText}.`,
         ...(isExact ? [] : [uncertaintyText]),
         ...(committedRevision < toRevision ? [`Those after ${committedRevision} may never have been acknowledged.`] : []),
       ].join(" ");
     }
     case "unacknowledged":
       return (
-        `Dropped: ${keptRevisionsText({ fromRevision: loss.fromRevision, toRevision })} of ${name}, which no client was told of, ` +
+        `Dropped: ${revisionRangeText({ fromRevision: loss.fromRevision, toRevision })} of ${name}, which no client was told of, ` +
         "unless a disk has gone back in time."
       );
     case "successor":

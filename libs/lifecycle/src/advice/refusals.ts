@@ -1,11 +1,11 @@
 import { hexId } from "@quorate/base";
-import type { Flags, FoundCopy, ListedBackups, OldInitialBackup, Verdict } from "../facts";
+import type { Flags, MemberWithData, ListedBackups, OldInitialBackup, AdmissionVerdict } from "../facts";
 import type { Retired } from "../record";
 import { remedyText, type Remedy } from "./remedy";
-import { retirementText, unfitnessText, type Unfitness } from "./unfit-data";
+import { retirementText, unusableDataText, type UnusableDataReason } from "./unfit-data";
 import { copiesText, joinProblemsText, type UrlProblem } from "./waits";
 
-export type LeaderRefusal = Extract<Verdict, { kind: "refused" | "expired" }>;
+export type LeaderRefusal = Extract<AdmissionVerdict, { kind: "refused" | "expired" }>;
 
 type LastBackup = NonNullable<ListedBackups["last"]>;
 
@@ -36,14 +36,14 @@ export type RefusalReason =
   | { readonly kind: "not-listed" }
   | { readonly kind: "name-in-use" }
   | { readonly kind: "admission-refused" | "rejoin-refused"; readonly verdict: LeaderRefusal }
-  | { readonly kind: "healing-refused"; readonly verdict: LeaderRefusal; readonly unfitness: Unfitness }
+  | { readonly kind: "healing-refused"; readonly verdict: LeaderRefusal; readonly dataProblem: UnusableDataReason }
   | { readonly kind: "join-refused" | "join-unanswered"; readonly problems: readonly UrlProblem[] }
   | { readonly kind: "brokers-unanswered" }
   | {
       readonly kind: "voters-began-other-cluster";
       readonly cluster: string;
-      readonly voters: readonly FoundCopy[];
-      readonly own: FoundCopy;
+      readonly voters: readonly MemberWithData[];
+      readonly own: MemberWithData;
     };
 
 /** What the operator is told about a refused start. */
@@ -90,7 +90,7 @@ function chooseRemedy(reason: RefusalReason, { name, peerUrls }: Flags): Remedy 
 }
 
 function refusalText(reason: RefusalReason, flags: Flags, path: string): string {
-  const { name, peerUrls, givenCluster: token } = flags;
+  const { name, peerUrls, explicitCluster: token } = flags;
   const clusterFlag = flags.isSeparateNode ? "--cluster" : "--initial-cluster-token";
   const withinTimeout = `within ${flags.joinWaitMs / 1000} s (--broker-wait-ms)`;
   const emptyDirectoryText = `Cannot start ${name} as a member of an existing cluster: ${path} is empty. A member that lost its directory must not come back under its id`;
@@ -145,7 +145,7 @@ function refusalText(reason: RefusalReason, flags: Flags, path: string): string 
         `there, and then start all members. To begin without those data, start each one with --ignore-backups-until ${reason.last.timeText}.`
       );
     case "old-initial-backup": {
-      const { named: backupId, newest, doubt, last } = reason;
+      const { backupId, newest, doubt, last } = reason;
       const [why, advice] =
         newest === undefined
           ? [
@@ -197,7 +197,7 @@ function refusalText(reason: RefusalReason, flags: Flags, path: string): string 
       return `Cannot join the recovered cluster: ${reason.verdict.why}. The former data are kept. To join as a new member, move its data directory away first.`;
     // The explanation of a corruption advises healing, which the leader has just refused. So it is left out.
     case "healing-refused":
-      return `Cannot heal: ${reason.verdict.why}. Its data are kept: ${unfitnessText(reason.unfitness)}. Keep this directory until the cluster is whole: it may hold the only copy of the newest writes.`;
+      return `Cannot heal: ${reason.verdict.why}. Its data are kept: ${unusableDataText(reason.dataProblem)}. Keep this directory until the cluster is whole: it may hold the only copy of the newest writes.`;
     case "join-refused":
       return `--join ${joinProblemsText({ ...reason, token })}.`;
     case "join-unanswered":

@@ -1,5 +1,5 @@
 import type { OtherCluster } from "../facts";
-import { keptRevisionsText, otherClusterText, remedyFor, remedyText, type Remedy } from "./remedy";
+import { revisionRangeText, otherClusterText, remedyFor, remedyText, type Remedy } from "./remedy";
 
 it.each<[Partial<OtherCluster>, RegExp, Remedy["kind"]]>([
   [{ twin: "original" }, /runs on a copy of the data of the one at m2/, "separate-copy"],
@@ -41,5 +41,5 @@ it.each([
   [5, 5, "revision 5"],
   [3, 5, "revisions 3 to 5"],
 ])("kept writes from %p to %p are %s", (fromRevision, toRevision, text) => {
-  expect(keptRevisionsText({ fromRevision, toRevision })).toBe(text);
+  expect(revisionRangeText({ fromRevision, toRevision })).toBe(text);
 });

@@ -179,7 +179,7 @@ export function recoveryCommand({
 }
 
 /** Names a range of quarantined or lost revisions, as the end of a sentence: "revisions 5 to 9". */
-export function keptRevisionsText({ fromRevision, toRevision }: Omit<KeptWrites, "path">): string {
+export function revisionRangeText({ fromRevision, toRevision }: Omit<KeptWrites, "path">): string {
   if (toRevision === undefined) return "writes that could not be counted";
   if (fromRevision === undefined) return `the last revisions up to ${toRevision}`;
   if (fromRevision > toRevision) return `log entries after revision ${toRevision} that change no key`;

@@ -1,8 +1,8 @@
 import { hexId } from "@quorate/base";
-import type { FoundCopy } from "../facts";
+import type { MemberWithData } from "../facts";
 import type { NoLeader } from "../observations";
 import type { Remedy } from "./remedy";
-import { unfitnessText, type Unfitness } from "./unfit-data";
+import { unusableDataText, type UnusableDataReason } from "./unfit-data";
 
 /** Why a peer URL led to no usable member. If `problem` is `undefined`, a member responded there, but it belongs to the wrong cluster. */
 export interface UrlProblem {
@@ -14,7 +14,7 @@ export interface UrlProblem {
 export type WaitReason =
   /** `mayLeaveOut` is true if this service has the flag `--initial-cluster-without`. */
   | { readonly kind: "founders-missing"; readonly names: readonly string[]; readonly mayLeaveOut: boolean }
-  | { readonly kind: "cluster-has-run"; readonly hasLostData: boolean; readonly copies: readonly FoundCopy[] }
+  | { readonly kind: "cluster-has-run"; readonly hasLostData: boolean; readonly copies: readonly MemberWithData[] }
   | {
       readonly kind: "cluster-silent";
       readonly cluster: string;
@@ -35,9 +35,9 @@ export type WaitReason =
       readonly token: string | undefined;
     }
   | { readonly kind: "rejoin-silent"; readonly problems: readonly UrlProblem[] }
-  | { readonly kind: "no-room"; readonly hindrance: string }
+  | { readonly kind: "no-room"; readonly problem: string }
   /** `dataProblem` is set if the member still has its old data, and says why it can't use them. */
-  | { readonly kind: "admission"; readonly delay: AdmissionDelay; readonly unfitness?: Unfitness };
+  | { readonly kind: "admission"; readonly delay: AdmissionDelay; readonly dataProblem?: UnusableDataReason };
 
 /** Why the leader has not admitted a member yet. */
 export type AdmissionDelay =
@@ -50,7 +50,7 @@ export interface WaitDescription {
   readonly text: string;
   readonly remedy?: Remedy | undefined;
   /** Whether the wait is normal at first, as for initial members, which rarely start at the same moment. */
-  readonly isUsual?: boolean;
+  readonly isExpected?: boolean;
 }
 
 const RESTORE_MAJORITY: Remedy = { kind: "restore-majority" };
@@ -62,25 +62,25 @@ export function describeWait(reason: WaitReason): WaitDescription {
       return {
         text: `waiting for ${reason.names.join(", ")}: a new cluster begins only when every initial member has said that it is empty`,
         remedy: { kind: "start-founders", members: reason.names, mayLeaveOut: reason.mayLeaveOut },
-        isUsual: true,
+        isExpected: true,
       };
     case "cluster-has-run": {
       const where = reason.copies.length === 0 ? "" : `. They are on ${copiesText(reason.copies)}`;
       const data = reason.hasLostData ? "has lost its data" : "has none of its data";
       const text = `waiting for the cluster to serve: it has run, and this member ${data}${where}`;
-      return { text, remedy: RESTORE_MAJORITY, isUsual: true };
+      return { text, remedy: RESTORE_MAJORITY, isExpected: true };
     }
     case "cluster-silent":
       return {
         text: `waiting for the cluster: no member of ${reason.cluster} with the id ${hexId(reason.clusterId)} answers`,
         remedy: reason.seesOtherCluster ? CHOOSE_CLUSTER : RESTORE_MAJORITY,
-        isUsual: true,
+        isExpected: true,
       };
     case "node-id-unknown":
       return {
         text: `waiting for the cluster ${reason.cluster}, which knows the id of this member`,
         remedy: RESTORE_MAJORITY,
-        isUsual: true,
+        isExpected: true,
       };
     case "member-id-unknown":
       return {
@@ -108,7 +108,7 @@ export function describeWait(reason: WaitReason): WaitDescription {
     case "targets-unchecked":
       return {
         text: `waiting for ${reason.names.join(", ")}: a new cluster begins only when every initial member has checked its --backup-target and --initial-backup. See the log there`,
-        isUsual: true,
+        isExpected: true,
       };
     case "initial-cluster-silent":
       return {
@@ -123,10 +123,10 @@ export function describeWait(reason: WaitReason): WaitDescription {
         remedy: RESTORE_MAJORITY,
       };
     case "no-room":
-      return { text: `healing waits: ${reason.hindrance}` };
+      return { text: `healing waits: ${reason.problem}` };
     case "admission": {
-      const { delay, unfitness: dataProblem } = reason;
-      const data = dataProblem ? `. This member can't go on with its data: ${unfitnessText(dataProblem)}` : "";
+      const { delay, dataProblem } = reason;
+      const data = dataProblem ? `. This member can't go on with its data: ${unusableDataText(dataProblem)}` : "";
       if (delay.kind === "leader-waits") return { text: `healing waits: ${delay.why}${data}` };
       // The member's own cluster may be gone for good, with another one in its place.
       const remedy =
@@ -145,7 +145,7 @@ export function noLeaderText(noLeader: NoLeader): string {
 }
 
 /** Lists the members that have data of the cluster, and how much. */
-export function copiesText(copies: readonly FoundCopy[]): string {
+export function copiesText(copies: readonly MemberWithData[]): string {
   return copies
     .map(({ name, copy }) =>
       copy === undefined ? name : `${name} (revision ${copy.revision}, raft index ${copy.lastIndex})`,

@@ -17,9 +17,9 @@
  */
 import { isMajority } from "@quorate/quorum";
 import type { QueriedInitialMember, Flags, InitialMemberResponse } from "../facts";
-import type { ClusterHasRun } from "../join";
-import type { Agreement, MemberRecord } from "../record";
-import { checkTarget, type BackupFindings } from "./backup-target";
+import type { EarlierRun } from "../join";
+import type { BootstrapAgreement, MemberRecord } from "../record";
+import { checkBackupTarget, type BackupFindings } from "./backup-target";
 
 /** The input of {@link decideBootstrap}: this initial member, and the responses of the other ones. */
 export interface BootstrapInput {
@@ -35,10 +35,10 @@ export interface BootstrapInput {
 
 export type BootstrapDecision =
   /** `isNew` is true if no initial member has begun yet, so this one makes the agreement. */
-  | { readonly kind: "begin"; readonly agreement: Agreement; readonly isNew: boolean }
+  | { readonly kind: "begin"; readonly agreement: BootstrapAgreement; readonly isNew: boolean }
   /** `missing` names the initial members that have not responded. It is empty while another initial member is about to begin. */
   | { readonly kind: "wait"; readonly missing: readonly string[] }
-  | ({ readonly kind: "has-run" } & ClusterHasRun);
+  | ({ readonly kind: "has-run" } & EarlierRun);
 
 /** Decides whether an initial member with an empty disk may begin. It may if the cluster began with this disk, or if every initial member is empty. */
 export function decideBootstrap(input: BootstrapInput): BootstrapDecision {
@@ -86,7 +86,7 @@ export function initialMemberResponse(
         directoryId,
         without: excludedIds,
         hasInitialBackup,
-        awaitsTarget: checkTarget(flags, findings) !== undefined || undefined,
+        awaitsTarget: checkBackupTarget(flags, findings) !== undefined || undefined,
       }
     : { kind: "begun", agreement, copy: undefined };
 }

@@ -13,7 +13,7 @@ import { ask, refuse, wait, type Step } from "../step";
  *
  * @param until The value of `--ignore-backups-until`.
  */
-export function areBackupsGivenUp({ last, listedAt }: ListedBackups, until: number | undefined): boolean {
+export function areAllBackupsIgnored({ last, listedAt }: ListedBackups, until: number | undefined): boolean {
   // A time in the future is not accepted, because it would also cover later backups. But the clock of a backup agent may have been ahead.
   return (
     last === undefined ||
@@ -29,7 +29,7 @@ export type BackupFindings = { readonly [Name in "backups" | "initialBackup"]?: 
  *
  * @returns The next step, or `undefined` if they allow a new cluster.
  */
-export function checkTarget(
+export function checkBackupTarget(
   flags: Pick<Flags, "hasInitialBackup" | "backupTarget" | "ignoreBackupsUntil">,
   { backups, initialBackup }: BackupFindings,
 ): Step | undefined {
@@ -38,7 +38,7 @@ export function checkTarget(
   if (flags.backupTarget === undefined) return undefined;
   if (backups === undefined) return ask({ about: "backups" });
   if (backups.kind !== "listed") return wait({ kind: "target-unreadable", problem: backups.problem });
-  return areBackupsGivenUp(backups, flags.ignoreBackupsUntil)
+  return areAllBackupsIgnored(backups, flags.ignoreBackupsUntil)
     ? undefined
     : refuse({ kind: "has-backups", last: backups.last! });
 }

@@ -1,38 +1,38 @@
 import { deriveLineageMark } from "@quorate/lineage";
-import { peerResponses, begunWith, EMPTY_RESPONSE, INITIAL_MEMBERS, initialMemberStep } from "../../testing/empty-founder";
+import { peerResponses, begunResponse, EMPTY_RESPONSE, INITIAL_MEMBERS, initialMemberStep } from "../../testing/empty-founder";
 import {
-  advised,
+  nextStepWithAdvice,
   AGREEMENT,
   queryStep,
-  EMPTY,
-  emptyWith,
+  EMPTY_DIRECTORY,
+  emptyDirectoryWith,
   IDENTITY,
   LEADER,
-  next,
+  decideNext,
   RAFT_NODE,
-  says,
-  UNUSED,
+  matchesText,
+  UNUSED_DIRECTORY,
 } from "../../testing/starting-member";
 import type { QueryResponses, StartInput, Flags } from "../facts";
 import { NO_RECORD } from "../record";
 
 describe("the only initial member", () => {
   it("begins a cluster if it hears nobody", () => {
-    expect(next({}, EMPTY)).toMatchObject({ record: { agreement: { clusterId: 8n } } });
+    expect(decideNext({}, EMPTY_DIRECTORY)).toMatchObject({ record: { agreement: { clusterId: 8n } } });
   });
 
   it.each<[string, Partial<Flags>, Partial<QueryResponses>, Partial<StartInput>]>([
-    ["others may still call", { callWaitMs: 3500 }, {}, {}],
+    ["others may still call", { incomingWaitMs: 3500 }, {}, {}],
     ["it hears a member", {}, { notices: [{ ...LEADER, leader: undefined }] }, {}],
-    ["it has heard a member before", {}, {}, { met: ["m2"] }],
+    ["it has heard a member before", {}, {}, { seenMembers: ["m2"] }],
   ])("begins none if %s", (_why, flags, heard, more) => {
-    expect(next(flags, EMPTY, heard, more).kind).toBe("wait");
+    expect(decideNext(flags, EMPTY_DIRECTORY, heard, more).kind).toBe("wait");
   });
 });
 
 describe("an empty initial member", () => {
   it("gives its directory an id, asks the others, agrees with them, and stores who it is", () => {
-    expect(next({ initialMembers: INITIAL_MEMBERS }, UNUSED)).toEqual({
+    expect(decideNext({ initialMembers: INITIAL_MEMBERS }, UNUSED_DIRECTORY)).toEqual({
       kind: "write",
       record: { ...NO_RECORD, directoryId: "new" },
     });
@@ -44,7 +44,7 @@ describe("an empty initial member", () => {
       clusterId: 8n,
       ancestors: [],
     });
-    expect(next({ initialMembers: INITIAL_MEMBERS }, emptyWith({ agreement: AGREEMENT }))).toHaveProperty(
+    expect(decideNext({ initialMembers: INITIAL_MEMBERS }, emptyDirectoryWith({ agreement: AGREEMENT }))).toHaveProperty(
       "record.identity",
       {
         ...IDENTITY,
@@ -55,39 +55,39 @@ describe("an empty initial member", () => {
   });
 
   it("marks a cluster whose id comes from the flags", () => {
-    expect(next(RAFT_NODE, EMPTY)).toHaveProperty(
+    expect(decideNext(RAFT_NODE, EMPTY_DIRECTORY)).toHaveProperty(
       "record.lineage.mark",
       deriveLineageMark(AGREEMENT.directories),
     );
   });
 
   it("follows an agreement that names its directory, although the cluster runs", () => {
-    expect(initialMemberStep({ ...peerResponses(begunWith("d"), undefined), notices: [LEADER] })).toHaveProperty(
+    expect(initialMemberStep({ ...peerResponses(begunResponse("d"), undefined), notices: [LEADER] })).toHaveProperty(
       "record.agreement",
       AGREEMENT,
     );
   });
 
   it("begins with the initial backup, or not at all", () => {
-    const directory = emptyWith({ agreement: { ...AGREEMENT, hasInitialBackup: true } });
-    expect(next({ hasInitialBackup: true }, directory)).toEqual({ kind: "finish", work: "initial-backup" });
-    expect(advised({}, directory)).toMatchObject({
+    const directory = emptyDirectoryWith({ agreement: { ...AGREEMENT, hasInitialBackup: true } });
+    expect(decideNext({ hasInitialBackup: true }, directory)).toEqual({ kind: "finish", work: "initial-backup" });
+    expect(nextStepWithAdvice({}, directory)).toMatchObject({
       reason: { kind: "needs-initial-backup" },
-      ...says(/same --initial-backup/),
+      ...matchesText(/same --initial-backup/),
     });
   });
 
   it("listens for calls since its broker runs, before it says that it is empty, unless it hears its cluster", () => {
-    const patient = { callWaitMs: 1500 };
+    const patient = { incomingWaitMs: 1500 };
     const after = (connectedMs: number, heard: object) =>
       initialMemberStep(heard, patient, { connectedMs, elapsedMs: 9000 });
     expect(after(1499, { initialMembers: undefined })).toEqual({ kind: "wait" });
     expect(after(1500, peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE))).toHaveProperty("kind", "write");
     expect(after(0, { initialMembers: undefined, notices: [LEADER] })).toEqual(queryStep("founders", { self: 1n }));
     const network = { cluster: "c", brokerCluster: "c~9", ancestors: [], peers: [] };
-    expect(advised(patient, EMPTY, {}, { network })).toMatchObject({
+    expect(nextStepWithAdvice(patient, EMPTY_DIRECTORY, {}, { network })).toMatchObject({
       reason: { kind: "cluster-has-run" },
-      ...says(/it has run/),
+      ...matchesText(/it has run/),
     });
   });
 
@@ -98,7 +98,7 @@ describe("an empty initial member", () => {
       kind: "wait",
       reason,
       remedy,
-      isUsual: true,
+      isExpected: true,
     });
     expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, undefined), RAFT_NODE)).toMatchObject({
       reason: { mayLeaveOut: false },
@@ -106,17 +106,17 @@ describe("an empty initial member", () => {
     });
     expect(initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, undefined), notices: [LEADER] })).toMatchObject({
       reason: { kind: "cluster-has-run" },
-      ...says(/it has run/),
+      ...matchesText(/it has run/),
     });
     const first = { founders: [{ id: 0n, name: "m0", response: EMPTY_RESPONSE }], notices: undefined };
     expect(initialMemberStep(first)).toEqual({ kind: "wait" });
   });
 
   it("waits for a member that it has met with data, until that one is empty or given up", () => {
-    const met = { met: ["m3"] };
+    const met = { seenMembers: ["m3"] };
     expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, undefined), {}, met)).toMatchObject({
       reason: { kind: "cluster-has-run", hasLostData: false, copies: [{ name: "m3" }] },
-      ...says(/has none of its data. They are on m3$/),
+      ...matchesText(/has none of its data. They are on m3$/),
     });
     expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), {}, met)).toHaveProperty("kind", "write");
     expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, undefined), { without: [3n] }, met)).toHaveProperty(
@@ -150,7 +150,7 @@ describe("an empty initial member with a backup target", () => {
   it("refuses beside backups, and names both ways on", () => {
     expect(initialMemberStep({ ...allEmpty, backups }, flags)).toMatchObject({
       code: "member-identity",
-      ...says(
+      ...matchesText(
         /\/backups has backups of c, up to b7.*quorate restore.* --ignore-backups-until 1970-01-01T00:00:07Z\.$/,
       ),
     });
@@ -170,10 +170,10 @@ describe("an empty initial member with a backup target", () => {
 
   it("judges --initial-backup before any initial member agrees", () => {
     const restoring = { hasInitialBackup: true };
-    const old = { kind: "old-initial-backup", named: "b1", newest: "b7", last: backups.last };
+    const old = { kind: "old-initial-backup", backupId: "b1", newest: "b7", last: backups.last };
     expect(initialMemberStep(allEmpty, restoring)).toEqual(queryStep("initialBackup"));
     const refusal = initialMemberStep({ ...allEmpty, initialBackup: old }, restoring);
-    expect(refusal).toMatchObject({ kind: "refuse", ...says(/--initial-backup b7/) });
+    expect(refusal).toMatchObject({ kind: "refuse", ...matchesText(/--initial-backup b7/) });
     expect(refusal).not.toHaveProperty("record.agreement");
     expect(initialMemberStep({ ...allEmpty, initialBackup: "allowed" }, restoring)).toHaveProperty(
       "record.agreement.hasInitialBackup",
@@ -184,7 +184,7 @@ describe("an empty initial member with a backup target", () => {
   it("doesn't speak of an empty cluster if --initial-backup is in another store", () => {
     expect(
       initialMemberStep({ ...allEmpty, backups, initialBackup: "allowed" }, { ...flags, hasInitialBackup: true }),
-    ).toMatchObject(says(/^Cannot begin a cluster with --initial-backup.*names another store/));
+    ).toMatchObject(matchesText(/^Cannot begin a cluster with --initial-backup.*names another store/));
   });
 
   it("waits until the others have looked at theirs", () => {

@@ -1,4 +1,4 @@
 // May initial members with empty disks begin a new cluster?
 export { initialMemberResponse } from "./agreement";
 export { bootstrap } from "./bootstrap";
-export { areBackupsGivenUp } from "./backup-target";
+export { areAllBackupsIgnored } from "./backup-target";

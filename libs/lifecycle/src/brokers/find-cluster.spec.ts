@@ -1,22 +1,22 @@
 import {
-  advised,
+  nextStepWithAdvice,
   queryStep,
   STORES_NEW_ID,
-  EMPTY,
-  emptyWith,
+  EMPTY_DIRECTORY,
+  emptyDirectoryWith,
   createStartInput,
   FOLLOWER,
   serverInfo,
   JOINING,
   LEADER,
-  next,
+  decideNext,
   NODE_WITHOUT_IDS,
   OFFLINE,
-  says,
+  matchesText,
   withAdvice,
   type FakeResponses,
 } from "../../testing/starting-member";
-import type { StartInput, Flags, Network } from "../facts";
+import type { StartInput, Flags, BrokerNetwork } from "../facts";
 import { NO_RECORD, type MemberRecord } from "../record";
 import { findCluster } from "./find-cluster";
 
@@ -24,8 +24,8 @@ const PEERS = ["http://m2", "http://m3"];
 const FORCED = { cluster: "c", brokerCluster: "c~7" };
 const RECOVERED = { cluster: "c", brokerCluster: "c~9", ancestors: [{ clusterId: 8n }] };
 const OTHER = { cluster: "d", brokerCluster: "d" };
-const silent = (name: string, isFinal = false) => ({ url: `http://${name}`, problem: "down", isFinal });
-const on = (brokers: Partial<Network> = {}): Partial<StartInput> => ({
+const silent = (name: string, isFinal = false) => ({ url: `http://${name}`, problem: "down", isPermanent: isFinal });
+const on = (brokers: Partial<BrokerNetwork> = {}): Partial<StartInput> => ({
   network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], ...brokers },
 });
 const connects = (brokerCluster: string, more = {}) => ({
@@ -41,7 +41,7 @@ function find(
   more: Partial<StartInput> = {},
 ) {
   return findCluster(
-    createStartInput({ givenPeers: PEERS, ...flags }, emptyWith(record), heard, { ...OFFLINE, ...more }),
+    createStartInput({ seedPeerUrls: PEERS, ...flags }, emptyDirectoryWith(record), heard, { ...OFFLINE, ...more }),
   );
 }
 
@@ -75,7 +75,7 @@ describe("an empty initial member", () => {
     const twice = { cluster: "c", brokerCluster: "c~11", ancestors: [{ clusterId: 9n }, { clusterId: 8n }] };
     expect(find({}, { greetings: [serverInfo("m2", RECOVERED), serverInfo("m3", twice)] })).toEqual({
       kind: "write",
-      record: { ...EMPTY.record, addresses: { rejoin: ["http://m3"] } },
+      record: { ...EMPTY_DIRECTORY.record, addresses: { rejoin: ["http://m3"] } },
     });
   });
 
@@ -103,18 +103,18 @@ describe("a member that a person has added", () => {
     expect(withAdvice(find(added, { greetings: [silent("m2"), silent("m3")] }))).toMatchObject({
       ...{ kind: "wait", remedy: { kind: "restore-majority" } },
       reason: { kind: "initial-cluster-silent", problems: PEERS.map((url) => ({ url, problem: "down" })) },
-      ...says(/http:..m2: down; http:..m3: down$/),
+      ...matchesText(/http:..m2: down; http:..m3: down$/),
     });
   });
 
   it("connects under its own name if its flags name no other member", () => {
-    expect(find({ ...added, givenPeers: [] })).toMatchObject(connects("c"));
+    expect(find({ ...added, seedPeerUrls: [] })).toMatchObject(connects("c"));
   });
 
   it("takes the name of its token, or else the name that most members tell", () => {
     const heard = { greetings: [serverInfo("m2"), serverInfo("m3", OTHER), serverInfo("m4", OTHER)] };
     expect(find(added, heard)).toMatchObject(connects("d", { cluster: "d" }));
-    expect(find({ ...added, givenCluster: "c" }, heard)).toMatchObject(connects("c"));
+    expect(find({ ...added, explicitCluster: "c" }, heard)).toMatchObject(connects("c"));
   });
 
   it("follows the members to newer or older brokers, but no caller", () => {
@@ -131,12 +131,12 @@ describe("a member with --join", () => {
     expect(find(join, { greetings: undefined })).toEqual(queryStep("greetings", { urls: PEERS, purpose: "join" }));
     const serverInfos = [serverInfo("m2", OTHER), serverInfo("m3", RECOVERED)];
     expect(find(join, { greetings: serverInfos })).toMatchObject(connects("c~9", { ancestors: RECOVERED.ancestors }));
-    expect(find({ ...join, givenCluster: "d" }, { greetings: serverInfos })).toMatchObject(connects("d"));
+    expect(find({ ...join, explicitCluster: "d" }, { greetings: serverInfos })).toMatchObject(connects("d"));
   });
 
   it("joins a cluster that calls if no address answers", () => {
     expect(find(join, { callers: undefined })).toEqual(queryStep("callers"));
-    expect(find(join, { callers: [OTHER] })).toMatchObject(connects("d", { hasCalled: true }));
+    expect(find(join, { callers: [OTHER] })).toMatchObject(connects("d", { isFromIncomingConnection: true }));
   });
 
   it("doesn't follow a caller once it is connected", () => {
@@ -145,7 +145,7 @@ describe("a member with --join", () => {
 
   it("ends at once if no address can ever be right", () => {
     const serverInfos = [silent("m2", true), serverInfo("m3")];
-    const flags = { ...join, givenCluster: "d" };
+    const flags = { ...join, explicitCluster: "d" };
     expect(withAdvice(find(flags, { greetings: serverInfos }), flags)).toMatchObject({
       reason: {
         kind: "join-refused",
@@ -155,7 +155,7 @@ describe("a member with --join", () => {
         ],
       },
       code: "join-refused",
-      ...says(/m2: down; http:..m3: its cluster is not d/),
+      ...matchesText(/m2: down; http:..m3: its cluster is not d/),
     });
   });
 
@@ -166,30 +166,30 @@ describe("a member with --join", () => {
       expect(withAdvice(find(join, { greetings: serverInfos }, {}, { elapsedMs: 5000 }), join)).toMatchObject({
         reason: { kind: "join-unanswered" },
         code: "join-unanswered",
-        ...says(/within 5 s/),
+        ...matchesText(/within 5 s/),
       });
     },
   );
 
   it("waits a while for any member at shared brokers", () => {
     const flags = { mustJoin: true, hasOwnBroker: false, joinWaitMs: 5000 };
-    expect(next(flags, EMPTY, { notices: undefined })).toEqual(queryStep("notices"));
-    expect(next(flags, EMPTY, {}, { elapsedMs: 4999 })).toEqual({ kind: "wait" });
-    expect(advised(flags, EMPTY, {}, { elapsedMs: 5000 })).toMatchObject({
+    expect(decideNext(flags, EMPTY_DIRECTORY, { notices: undefined })).toEqual(queryStep("notices"));
+    expect(decideNext(flags, EMPTY_DIRECTORY, {}, { elapsedMs: 4999 })).toEqual({ kind: "wait" });
+    expect(nextStepWithAdvice(flags, EMPTY_DIRECTORY, {}, { elapsedMs: 5000 })).toMatchObject({
       reason: { kind: "brokers-unanswered" },
       code: "join-unanswered",
-      ...says(/within 5 s/),
+      ...matchesText(/within 5 s/),
     });
-    expect(next(flags, EMPTY, { notices: [FOLLOWER] })).toMatchObject(STORES_NEW_ID);
-    const joining = emptyWith({ membership: JOINING });
-    expect(next(flags, joining, {}, { elapsedMs: 5000 }).kind).toBe("wait");
-    expect(next({ ...flags, hasOwnBroker: true }, EMPTY)).toMatchObject(STORES_NEW_ID);
+    expect(decideNext(flags, EMPTY_DIRECTORY, { notices: [FOLLOWER] })).toMatchObject(STORES_NEW_ID);
+    const joining = emptyDirectoryWith({ membership: JOINING });
+    expect(decideNext(flags, joining, {}, { elapsedMs: 5000 }).kind).toBe("wait");
+    expect(decideNext({ ...flags, hasOwnBroker: true }, EMPTY_DIRECTORY)).toMatchObject(STORES_NEW_ID);
   });
 
   it("does not join as a raft-node under the name of a member that runs", () => {
     expect(
-      advised({ ...NODE_WITHOUT_IDS, mustJoin: true, name: LEADER.name }, EMPTY, { notices: [LEADER] }),
-    ).toMatchObject({ reason: { kind: "name-in-use" }, ...says(/another --name/) });
+      nextStepWithAdvice({ ...NODE_WITHOUT_IDS, mustJoin: true, name: LEADER.name }, EMPTY_DIRECTORY, { notices: [LEADER] }),
+    ).toMatchObject({ reason: { kind: "name-in-use" }, ...matchesText(/another --name/) });
   });
 });
 
@@ -203,15 +203,15 @@ describe("a former member of a recovered cluster", () => {
     expect(withAdvice(find({}, { greetings: [serverInfo("m2")] }, record))).toMatchObject({
       ...{ kind: "wait", remedy: { kind: "restore-majority" } },
       reason: { kind: "rejoin-silent", problems: [{ url: "http://m2", problem: undefined }] },
-      ...says(/m2: it belongs to the cluster that was replaced/),
+      ...matchesText(/m2: it belongs to the cluster that was replaced/),
     });
     expect(find({}, { greetings: [serverInfo("m4", RECOVERED)] }, record)).toMatchObject(connects("c~9"));
   });
 
   it("waits for it in a new directory, although the one that it has left answers", () => {
-    const left = { ...EMPTY, record: { ...NO_RECORD, addresses: { rejoin: ["http://m2"] } } };
+    const left = { ...EMPTY_DIRECTORY, record: { ...NO_RECORD, addresses: { rejoin: ["http://m2"] } } };
     const serverInfos = [{ url: "http://m3", cluster: "c", brokerCluster: "c", ancestors: [] }];
-    expect(next({}, left, { greetings: serverInfos }, { network: undefined }).kind).toBe("wait");
+    expect(decideNext({}, left, { greetings: serverInfos }, { network: undefined }).kind).toBe("wait");
   });
 
   it("stays with it, although the replaced cluster answers", () => {

@@ -8,7 +8,7 @@
  * Each exported function returns `undefined` once the member is where it belongs.
  */
 import { recoveryConfirmedAt, type RecoveryId } from "@quorate/lineage";
-import type { BrokerName, StartInput, PeerServerInfo, Network, ServerInfoFailure } from "../facts";
+import type { BrokerName, StartInput, PeerServerInfo, BrokerNetwork, ServerInfoFailure } from "../facts";
 import { parseClusterIdSuffix, successfulProbes } from "../observations";
 import { hasRequestedId, withAddresses } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";
@@ -52,7 +52,7 @@ function awaitAtSharedBrokers({ flags, responses: { notices }, elapsedMs }: Star
  */
 function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefined): Step | undefined {
   const { flags, directory, responses, network } = input;
-  const urls = [...(rejoinUrls ?? []), ...flags.givenPeers];
+  const urls = [...(rejoinUrls ?? []), ...flags.seedPeerUrls];
   const isRejoining = rejoinUrls !== undefined;
   const isInitialMember = flags.whenEmpty === "found" && !flags.mustJoin && !isRejoining;
   if (network === undefined && (flags.mustJoin || isRejoining)) return findClusterToJoin(input, urls, isRejoining);
@@ -89,7 +89,7 @@ function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefine
 function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoining: boolean): Step {
   const { flags, responses, elapsedMs } = input;
   if (responses.serverInfos === undefined) return ask({ about: "greetings", urls, purpose: "join" });
-  const token = flags.givenCluster;
+  const token = flags.explicitCluster;
   // The cluster that was replaced may still run at other addresses. A recovered one has brokers with a name of their own.
   const isTargetCluster = ({ cluster, brokerCluster }: BrokerName): boolean =>
     isRejoining
@@ -100,12 +100,12 @@ function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoini
   if (responses.callers === undefined) return ask({ about: "callers" });
   const caller = responses.callers.find(isTargetCluster);
   if (caller !== undefined)
-    return { kind: "connect", network: { ...toNetwork(caller, urls), hasCalled: true } };
+    return { kind: "connect", network: { ...toNetwork(caller, urls), isFromIncomingConnection: true } };
 
   const problems = responses.serverInfos.map(toUrlProblem);
   if (isRejoining) return wait({ kind: "rejoin-silent", problems });
   const areAllFailuresFinal =
-    problems.length > 0 && responses.serverInfos.every((probe) => !("problem" in probe) || probe.isFinal);
+    problems.length > 0 && responses.serverInfos.every((probe) => !("problem" in probe) || probe.isPermanent);
   if (areAllFailuresFinal) return refuse({ kind: "join-refused", problems });
   if (elapsedMs < flags.joinWaitMs) return wait({ kind: "join-silent", problems, token });
   return refuse({ kind: "join-unanswered", problems });
@@ -117,14 +117,14 @@ function findViaInitialCluster({ flags, responses }: StartInput, urls: readonly 
   const servers = successfulProbes(responses.serverInfos);
   const weight = ({ cluster, brokerCluster }: PeerServerInfo): number =>
     servers.filter((other) => other.brokerCluster === brokerCluster).length +
-    (cluster === flags.givenCluster ? urls.length : 0);
+    (cluster === flags.explicitCluster ? urls.length : 0);
   const [best] = servers.toSorted((one, other) => weight(other) - weight(one));
   if (best !== undefined) return { kind: "connect", network: toNetwork(best, urls) };
   return wait({ kind: "initial-cluster-silent", problems: responses.serverInfos.map(toUrlProblem) });
 }
 
 /** Sends a member that waits to join a recovered cluster back to the predecessor. That happens if the predecessor has outlived the recovered cluster, and no member of the recovered cluster runs any more. */
-function leaveCancelledRecovery(input: StartInput, current: Network, urls: readonly string[]): Step | undefined {
+function leaveCancelledRecovery(input: StartInput, current: BrokerNetwork, urls: readonly string[]): Step | undefined {
   const { flags, directory, responses } = input;
   const servers = successfulProbes(responses.serverInfos).filter(({ cluster }) => cluster === current.cluster);
   if (isCancelled(current, input))
@@ -168,7 +168,7 @@ function toUrlProblem(probe: PeerServerInfo | ServerInfoFailure): { url: string;
 }
 
 /** What is known of a cluster's brokers. An incoming connection reveals only their name, and a server info also their ancestors. */
-type BrokerIdentity = BrokerName & Partial<Pick<Network, "ancestors">>;
+type BrokerIdentity = BrokerName & Partial<Pick<BrokerNetwork, "ancestors">>;
 
 /** Ranks brokers by age: a later cluster has a higher generation. Each recovery adds an ancestor, and a forced or recovered cluster renames its brokers. */
 function generationOf({ cluster, brokerCluster, ancestors = [] }: BrokerIdentity): number {
@@ -179,11 +179,11 @@ function newestFirst<T extends BrokerIdentity>(names: readonly T[]): T[] {
   return names.toSorted((one, other) => generationOf(other) - generationOf(one));
 }
 
-function toNetwork({ cluster, brokerCluster, ancestors = [] }: BrokerIdentity, peers: readonly string[]): Network {
+function toNetwork({ cluster, brokerCluster, ancestors = [] }: BrokerIdentity, peers: readonly string[]): BrokerNetwork {
   return { cluster, brokerCluster, ancestors, peers };
 }
 
 /** Returns the brokers of the cluster that the flags would bootstrap. */
-function bootstrapNetwork({ flags: { cluster } }: StartInput): Network {
+function bootstrapNetwork({ flags: { cluster } }: StartInput): BrokerNetwork {
   return toNetwork({ cluster, brokerCluster: cluster }, []);
 }

@@ -1,8 +1,8 @@
 import type { LogEnd } from "@quorate/lineage";
 import type { Identity } from "../record";
 
-/** What the subdirectory `member` holds. The *marker* of a takeover, an empty directory `taken-over-ID`, doesn't count as contents. */
-export type Contents = "nothing" | "etcd" | "quorate" | "other";
+/** What the subdirectory `member` holds. The *marker* of a takeover, an empty directory `logEndAtTakeover-over-ID`, doesn't count as contents. */
+export type MemberDirContents = "nothing" | "etcd" | "quorate" | "other";
 
 type Ids = Pick<Identity, "memberId" | "clusterId">;
 
@@ -15,14 +15,14 @@ type Ids = Pick<Identity, "memberId" | "clusterId">;
  */
 export interface DataDirectoryState {
   /** The path of the directory into which a restore did not finish, if there is one. */
-  readonly halfRestored: string | undefined;
-  readonly contents: Contents;
+  readonly halfRestoredPath: string | undefined;
+  readonly contents: MemberDirContents;
   /** Whether `member` contains another directory named `member`. */
   readonly isNested: boolean;
   /** The identity in the file `member.json` beside `member`. */
-  readonly stored: (Ids & Pick<Identity, "hasRun">) | undefined;
+  readonly storedIdentity: (Ids & Pick<Identity, "hasRun">) | undefined;
   /** The ids in the anchor file of the log in `member`, if that is a log of Quorate. */
-  readonly anchored: Ids | undefined;
+  readonly anchorIds: Ids | undefined;
   /** When `member` was created in, or moved into, the data directory. */
   readonly memberDirAddedAt: number;
   /** When Quorate last ran in `member`. `undefined`: the directory is a copy with new times. */
@@ -31,7 +31,7 @@ export interface DataDirectoryState {
   readonly marksRestores: boolean;
   readonly etcd: EtcdFiles;
   /** Quorate's own subdirectory. `undefined` if no takeover has begun here. */
-  readonly own: OwnDirectory | undefined;
+  readonly takeoverDir: TakeoverDirectory | undefined;
 }
 
 /** etcd's files in `member`. */
@@ -47,7 +47,7 @@ export interface EtcdFiles {
   /** Where etcd's data end. That is past the end of its log if a leader has just sent a snapshot. `undefined` if they can't be read. */
   readonly end: LogEnd | undefined;
   /** Whether etcd's database comes from a restore, and has the marker that a member leaves once it has seen it. */
-  readonly isSeen: boolean;
+  readonly hasRestoreMarker: boolean;
   /** When etcd's log was last written. */
   readonly lastRanAt: number;
   /** When etcd's database was last written. */
@@ -57,7 +57,7 @@ export interface EtcdFiles {
 }
 
 /** The subdirectory that Quorate creates in a data directory that it takes over from etcd. */
-export interface OwnDirectory {
+export interface TakeoverDirectory {
   /** Whether `member` contains the marker of this takeover. */
   readonly hasMarker: boolean;
   /** Whether this takeover has put its marker into `member`. A `member` without the marker is then a different directory. */
@@ -66,15 +66,15 @@ export interface OwnDirectory {
   readonly hasData: boolean;
   readonly memberId: bigint | undefined;
   /** Where etcd's data ended when the takeover began. */
-  readonly taken: LogEnd | undefined;
+  readonly logEndAtTakeover: LogEnd | undefined;
   readonly takenOverAt: number;
   /** Whether the member has voted in the ballot that chooses whose log the cluster continues. */
   readonly hasPromised: boolean;
   /** Whether that ballot has chosen a log. */
-  readonly isChosen: boolean;
+  readonly isLogChosen: boolean;
   /** The ends of etcd's logs in all subdirectories of the data directory that contain the marker. */
   readonly markedLogEnds: readonly LogEnd[];
   readonly lastRanAt: number;
   /** Whether the file times are the original ones. False for a copy with new times. */
-  readonly hasTrueTimes: boolean;
+  readonly hasOriginalTimes: boolean;
 }

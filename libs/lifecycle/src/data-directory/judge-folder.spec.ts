@@ -1,11 +1,11 @@
 import { randomPick, seededPrng } from "@quorate/base";
 import { DIRECTORY_CHANGE_TEXTS, directoryProblemText } from "../advice/folder-texts";
-import type { EtcdFiles, DataDirectoryState, OwnDirectory } from "./folder-facts";
+import type { EtcdFiles, DataDirectoryState, TakeoverDirectory } from "./folder-facts";
 import { detectMemberDirChange, type DirectoryFlags } from "./judge-folder";
 
-interface Scene extends Partial<Omit<DataDirectoryState, "etcd" | "own"> & DirectoryFlags> {
+interface Scene extends Partial<Omit<DataDirectoryState, "etcd" | "takeoverDir"> & DirectoryFlags> {
   readonly etcd?: Partial<EtcdFiles>;
-  readonly own?: Partial<OwnDirectory>;
+  readonly own?: Partial<TakeoverDirectory>;
 }
 
 const STORED = { memberId: 1n, clusterId: 8n, hasRun: true };
@@ -21,29 +21,29 @@ const [TOOK_OVER_AT, RAN_AT] = [10_000, 20_000];
 function judged({ etcd, own, ...scene }: Scene): string {
   const facts = {
     ...{
-      halfRestored: undefined,
+      halfRestoredPath: undefined,
       isNested: false,
     },
     ...{
       contents: "quorate" as const,
-      stored: STORED,
-      anchored: undefined,
+      storedIdentity: STORED,
+      anchorIds: undefined,
       memberDirAddedAt: 0,
       lastRanAt: RAN_AT,
       marksRestores: true,
     },
     ...{ initialClusterState: "new", forceNewCluster: false, ...scene },
-    etcd: { log: undefined, end: undefined, isSeen: false, lastRanAt: 0, writtenAt: 0, placedAt: 0, ...etcd },
-    own: own && {
+    etcd: { log: undefined, end: undefined, hasRestoreMarker: false, lastRanAt: 0, writtenAt: 0, placedAt: 0, ...etcd },
+    takeoverDir: own && {
       ...{
         hasMarker: true,
         expectsMarker: true,
         hasData: true,
         memberId: 1n,
-        taken: TAKEN,
+        logEndAtTakeover: TAKEN,
         takenOverAt: TOOK_OVER_AT,
       },
-      ...{ hasPromised: true, isChosen: true, markedLogEnds: [], lastRanAt: RAN_AT, hasTrueTimes: true, ...own },
+      ...{ hasPromised: true, isLogChosen: true, markedLogEnds: [], lastRanAt: RAN_AT, hasOriginalTimes: true, ...own },
     },
   };
   const verdict = detectMemberDirChange(facts, facts);
@@ -61,31 +61,31 @@ describe("a directory that Quorate began", () => {
   const earlier = { marksRestores: false };
 
   it.each<[string, Scene, RegExp]>([
-    ["as it was left", { anchored: STORED }, UNCHANGED],
-    ["after a restore that broke off", { halfRestored: "f" }, /^refused: .*half of a backup/],
-    ["before the first start", { stored: undefined, contents: "etcd" }, UNCHANGED],
+    ["as it was left", { anchorIds: STORED }, UNCHANGED],
+    ["after a restore that broke off", { halfRestoredPath: "f" }, /^refused: .*half of a backup/],
+    ["before the first start", { storedIdentity: undefined, contents: "etcd" }, UNCHANGED],
     ["with foreign files", { contents: "other", etcd: restore }, UNCHANGED],
     ["without the data of a member that has run", { contents: "nothing" }, REMOVED],
     [
       "without the data of a member that never ran",
-      { contents: "nothing", stored: { ...STORED, hasRun: false } },
+      { contents: "nothing", storedIdentity: { ...STORED, hasRun: false } },
       UNCHANGED,
     ],
     ["with etcd's data in their place", { contents: "etcd" }, REPLACED],
     [
       "with the log of another member",
-      { anchored: { ...STORED, memberId: 2n }, forceNewCluster: true },
+      { anchorIds: { ...STORED, memberId: 2n }, forceNewCluster: true },
       REPLACED,
     ],
-    ["with the log of another cluster", { anchored: { ...STORED, clusterId: 9n } }, REPLACED],
+    ["with the log of another cluster", { anchorIds: { ...STORED, clusterId: 9n } }, REPLACED],
     [
       "with a forcing that broke off",
-      { anchored: { ...STORED, clusterId: 9n }, forceNewCluster: true },
+      { anchorIds: { ...STORED, clusterId: 9n }, forceNewCluster: true },
       UNCHANGED,
     ],
     ["with the files of an etcd that ran by mistake", { etcd: { log: logTo() } }, UNCHANGED],
     ["with a restore copied over its data", { etcd: restore }, MIXED],
-    ["with a restore that it has seen", { etcd: { ...restore, isSeen: true } }, UNCHANGED],
+    ["with a restore that it has seen", { etcd: { ...restore, hasRestoreMarker: true } }, UNCHANGED],
     [
       "without marks, with a newer restore",
       { ...earlier, etcd: { ...restore, placedAt: RAN_AT + 1 } },
@@ -106,7 +106,7 @@ describe("a directory that was taken over", () => {
   const taken = (scene: Scene): string =>
     judged({
       contents: "etcd",
-      stored: undefined,
+      storedIdentity: undefined,
       ...scene,
       own: { ...scene.own },
       etcd: { log: logTo(), ...scene.etcd },
@@ -129,7 +129,7 @@ describe("a directory that was taken over", () => {
     ["without member/", { ...nothing, own: { ...unmarked, markedLogEnds: [TAKEN] } }, REMOVED],
     [
       "without member/ and a note of its end",
-      { ...nothing, own: { ...unmarked, taken: undefined, markedLogEnds: [LATER] } },
+      { ...nothing, own: { ...unmarked, logEndAtTakeover: undefined, markedLogEnds: [LATER] } },
       REMOVED,
     ],
     [
@@ -137,13 +137,13 @@ describe("a directory that was taken over", () => {
       { ...nothing, own: { ...unmarked, markedLogEnds: [TAKEN, LATER] } },
       UNCHANGED,
     ],
-    ["before the end of etcd's data was noted", { own: { taken: undefined } }, UNCHANGED],
+    ["before the end of etcd's data was noted", { own: { logEndAtTakeover: undefined } }, UNCHANGED],
     ["without etcd's log", { etcd: { log: undefined } }, UNCHANGED],
     ["with the log of another member", { etcd: { log: logTo(LATER, 2n) } }, REPLACED],
     ["before it has a member id", { own: { memberId: undefined } }, UNCHANGED],
     [
       "with a log that lags behind a snapshot",
-      { etcd: { log: logTo(RESTORED), end: TAKEN, isSeen: true } },
+      { etcd: { log: logTo(RESTORED), end: TAKEN, hasRestoreMarker: true } },
       UNCHANGED,
     ],
     [
@@ -172,11 +172,11 @@ describe("a directory that was taken over", () => {
     ["may join without data", { ...nothing, own: unfinished, initialClusterState: "existing" }, REMOVED],
     [
       "may start without data before the choice",
-      { ...nothing, own: { ...unfinished, isChosen: false } },
+      { ...nothing, own: { ...unfinished, isLogChosen: false } },
       REMOVED,
     ],
-    ["needs etcd's data beside the mark", { ...nothing, own: { hasData: false, isChosen: false } }, GONE],
-    ["needs etcd's data among foreign files", { ...other, own: { ...unfinished, isChosen: false } }, GONE],
+    ["needs etcd's data beside the mark", { ...nothing, own: { hasData: false, isLogChosen: false } }, GONE],
+    ["needs etcd's data among foreign files", { ...other, own: { ...unfinished, isLogChosen: false } }, GONE],
     [
       "stops if etcd ran after a promise",
       { own: { hasData: false }, etcd: { log: logTo(LATER) } },
@@ -198,10 +198,10 @@ describe("a directory that was taken over", () => {
     ["with a replacement since its last run", { contents: "quorate", memberDirAddedAt: RAN_AT }, REPLACED],
     [
       "with a replacement, copied with new times",
-      { contents: "quorate", own: { hasTrueTimes: false } },
+      { contents: "quorate", own: { hasOriginalTimes: false } },
       REPLACED,
     ],
-    ["with a restore of the whole folder", { contents: "quorate", stored: STORED }, REPLACED],
+    ["with a restore of the whole folder", { contents: "quorate", storedIdentity: STORED }, REPLACED],
     ["with other data of etcd that it has run beside", { etcd: { log: logTo(TAKEN, 2n) } }, /^ignored$/],
   ])("without a mark %s", (_, scene, verdict) => {
     expect(taken({ ...scene, own: { ...earlier, ...scene.own } })).toMatch(verdict);
@@ -211,7 +211,7 @@ describe("a directory that was taken over", () => {
   const newer = { writtenAt: RAN_AT + 1 };
 
   it.each<[string, Scene, RegExp]>([
-    ["knows the database that it has seen", { etcd: { ...newer, isSeen: true } }, UNCHANGED],
+    ["knows the database that it has seen", { etcd: { ...newer, hasRestoreMarker: true } }, UNCHANGED],
     ["notices one that was copied over it, whatever its time", {}, MIXED],
     ["notices one in its place", { own: earlier }, REPLACED],
     [
@@ -221,7 +221,7 @@ describe("a directory that was taken over", () => {
     ],
     ["without a mark notices a newer database", { ...old, etcd: newer }, MIXED],
     ["without a mark ignores one that it has run beside", { ...old, etcd: { writtenAt: RAN_AT } }, UNCHANGED],
-    ["without a mark ignores new times", { ...old, etcd: newer, own: { hasTrueTimes: false } }, UNCHANGED],
+    ["without a mark ignores new times", { ...old, etcd: newer, own: { hasOriginalTimes: false } }, UNCHANGED],
     [
       "without a mark ignores times within a second",
       { ...old, etcd: newer, own: { takenOverAt: RAN_AT - 998 } },
@@ -246,7 +246,7 @@ describe("a directory that was taken over", () => {
     expect(
       taken({
         ...scene,
-        own: { taken: RESTORED, ...scene.own },
+        own: { logEndAtTakeover: RESTORED, ...scene.own },
         etcd: { log: logTo(RESTORED), ...scene.etcd },
       }),
     ).toMatch(verdict);
@@ -260,15 +260,15 @@ it("judges a directory of this build alike, whatever the clocks were when its fi
     const pick = <const T>(...values: T[]): T => randomPick(prng, values);
     const time = () => pick(0, TOOK_OVER_AT, RAN_AT, RAN_AT + 7_200_000);
     const contents = pick("nothing", "etcd", "quorate", "other");
-    const etcd = { log: logTo(pick(RESTORED, TAKEN, LATER), pick(1n, 2n)), isSeen: pick(true, false) };
-    const own = { hasMarker: pick(true, false), hasData: pick(true, false), taken: pick(RESTORED, TAKEN) };
+    const etcd = { log: logTo(pick(RESTORED, TAKEN, LATER), pick(1n, 2n)), hasRestoreMarker: pick(true, false) };
+    const own = { hasMarker: pick(true, false), hasData: pick(true, false), logEndAtTakeover: pick(RESTORED, TAKEN) };
     const isTakenOver = pick(true, false);
     const kindAtDrawnTimes = () =>
       judged({
         ...{ contents, memberDirAddedAt: time(), lastRanAt: time() },
         etcd: { ...etcd, lastRanAt: time(), writtenAt: time(), placedAt: time() },
         ...(isTakenOver && {
-          own: { ...own, takenOverAt: time(), lastRanAt: time(), hasTrueTimes: pick(true, false) },
+          own: { ...own, takenOverAt: time(), lastRanAt: time(), hasOriginalTimes: pick(true, false) },
         }),
       }).split(":")[0]!;
     const kind = kindAtDrawnTimes();

@@ -1,6 +1,6 @@
 import { compareLogEnds } from "@quorate/lineage";
-import type { DataDirectoryState, OwnDirectory } from "./folder-facts";
-import { hasIgnoredReplacement, isRenamedOnAdvice } from "../migrations";
+import type { DataDirectoryState, TakeoverDirectory } from "./folder-facts";
+import { hasIgnoredReplacement, wasRenamedByOperator } from "../migrations";
 
 /** What has happened to the subdirectory `member` since the last start. As in etcd, that subdirectory decides which data the member has. */
 export type DirectoryVerdict =
@@ -44,22 +44,22 @@ const TIMESTAMP_TOLERANCE_MS = 1000;
 
 /** Finds out whether an operator has removed or replaced the subdirectory `member` since the last start. */
 export function detectMemberDirChange(state: DataDirectoryState, flags: DirectoryFlags): DirectoryVerdict {
-  const { halfRestored: halfRestoredPath, own: takeover } = state;
+  const { halfRestoredPath, takeoverDir: takeover } = state;
   if (halfRestoredPath !== undefined) return refused({ kind: "half-restored", directory: halfRestoredPath });
   return takeover === undefined ? classifyNative(state, flags) : classifyTakenOver(state, takeover, flags);
 }
 
 /** Classifies a data directory that Quorate created. There `member` holds the data, and `member.json` beside it says whose they are. */
 function classifyNative(state: DataDirectoryState, { forceNewCluster }: DirectoryFlags): DirectoryVerdict {
-  const { stored: storedIdentity, contents } = state;
+  const { storedIdentity, contents } = state;
   if (storedIdentity === undefined || contents === "other") return UNCHANGED;
   if (contents === "nothing") return storedIdentity.hasRun ? REMOVED : UNCHANGED;
   if (contents === "etcd") return REPLACED;
   // An etcd that was started here by mistake has no snapshot in the first term.
   const isRestored = state.etcd.log?.snapshots.some(({ term }) => term === RESTORED_TERM) === true;
   const isNewRestore = (): boolean => state.marksRestores || state.etcd.placedAt > (state.lastRanAt ?? Infinity);
-  if (isRestored && !state.etcd.isSeen && isNewRestore()) return MIXED;
-  const dataIds = state.anchored ?? storedIdentity;
+  if (isRestored && !state.etcd.hasRestoreMarker && isNewRestore()) return MIXED;
+  const dataIds = state.anchorIds ?? storedIdentity;
   // --force-new-cluster changes the cluster's id in the data first.
   const hasSameIds =
     dataIds.memberId === storedIdentity.memberId && (forceNewCluster || dataIds.clusterId === storedIdentity.clusterId);
@@ -67,7 +67,7 @@ function classifyNative(state: DataDirectoryState, { forceNewCluster }: Director
 }
 
 /** Classifies a data directory that was taken over from etcd. The data are in Quorate's own subdirectory, and are valid as long as `member` has their marker. */
-function classifyTakenOver(state: DataDirectoryState, takeover: OwnDirectory, flags: DirectoryFlags): DirectoryVerdict {
+function classifyTakenOver(state: DataDirectoryState, takeover: TakeoverDirectory, flags: DirectoryFlags): DirectoryVerdict {
   const { contents } = state;
   if (contents === "nothing" || contents === "other") return classifyWithoutData(state, takeover, flags);
   if (takeover.expectsMarker && !takeover.hasMarker) return REPLACED;
@@ -75,23 +75,23 @@ function classifyTakenOver(state: DataDirectoryState, takeover: OwnDirectory, fl
   return classifyEtcdFiles(state, takeover);
 }
 
-function classifyWithoutData(state: DataDirectoryState, takeover: OwnDirectory, flags: DirectoryFlags): DirectoryVerdict {
+function classifyWithoutData(state: DataDirectoryState, takeover: TakeoverDirectory, flags: DirectoryFlags): DirectoryVerdict {
   const { contents } = state;
   const { hasMarker, expectsMarker } = takeover;
   if (state.isNested) return refused({ kind: "nested" });
   if (contents === "other" && expectsMarker && !hasMarker) return refused({ kind: "replaced-by-other-files" });
   if (!takeover.hasData) {
     // A new cluster without keys would look as if the takeover had worked.
-    const looksDone = takeover.isChosen && flags.initialClusterState === "new";
+    const looksDone = takeover.isLogChosen && flags.initialClusterState === "new";
     if (contents === "nothing" && !hasMarker && !looksDone) return REMOVED;
     return refused({ kind: "etcd-data-gone" });
   }
-  return hasMarker || !expectsMarker || isRenamedOnAdvice(takeover) ? UNCHANGED : REMOVED;
+  return hasMarker || !expectsMarker || wasRenamedByOperator(takeover) ? UNCHANGED : REMOVED;
 }
 
-function classifyEtcdFiles(state: DataDirectoryState, takeover: OwnDirectory): DirectoryVerdict {
+function classifyEtcdFiles(state: DataDirectoryState, takeover: TakeoverDirectory): DirectoryVerdict {
   const { etcd } = state;
-  const { taken: logEndAtTakeover, hasMarker } = takeover;
+  const { logEndAtTakeover, hasMarker } = takeover;
   const log = logEndAtTakeover && etcd.log;
   if (logEndAtTakeover === undefined || log?.last === undefined) return UNCHANGED;
   const comparison = compareLogEnds(log.last, logEndAtTakeover);
@@ -102,16 +102,16 @@ function classifyEtcdFiles(state: DataDirectoryState, takeover: OwnDirectory): D
     return hasMarker ? REPLACED : classifyUnmarkedReplacement(state, takeover);
   // The log ends where it did at the takeover. It may still be a new restore, because the logs of all restores of one cluster end at the
   // same entry.
-  if (!isRestored || etcd.isSeen) return UNCHANGED;
+  if (!isRestored || etcd.hasRestoreMarker) return UNCHANGED;
   if (state.marksRestores) return hasMarker ? MIXED : REPLACED;
-  if (!takeover.hasTrueTimes) return UNCHANGED;
+  if (!takeover.hasOriginalTimes) return UNCHANGED;
   if (etcd.writtenAt < takeover.takenOverAt + TIMESTAMP_TOLERANCE_MS) return UNCHANGED;
   if (hasMarker) return etcd.writtenAt > takeover.lastRanAt ? MIXED : UNCHANGED;
   return state.memberDirAddedAt > takeover.lastRanAt ? REPLACED : UNCHANGED;
 }
 
 /** Classifies a data directory in which etcd has run again since the takeover began. */
-function classifyAfterEtcdRan({ etcd }: DataDirectoryState, takeover: OwnDirectory): DirectoryVerdict {
+function classifyAfterEtcdRan({ etcd }: DataDirectoryState, takeover: TakeoverDirectory): DirectoryVerdict {
   if (takeover.hasData) return refused({ kind: "diverged", etcdRanAt: etcd.lastRanAt, quorateRanAt: takeover.lastRanAt });
   // A member that has promised nothing in the takeover's ballot may begin again, because no other member relies on it.
   return takeover.hasPromised
@@ -119,7 +119,7 @@ function classifyAfterEtcdRan({ etcd }: DataDirectoryState, takeover: OwnDirecto
     : { kind: "outdated", change: "etcd-ran-again" };
 }
 
-function classifyUnmarkedReplacement(state: DataDirectoryState, takeover: OwnDirectory): DirectoryVerdict {
+function classifyUnmarkedReplacement(state: DataDirectoryState, takeover: TakeoverDirectory): DirectoryVerdict {
   return hasIgnoredReplacement(state, takeover) ? { kind: "ignored" } : REPLACED;
 }
 

@@ -14,7 +14,7 @@ export interface AdmissionRequest {
 }
 
 /** The leader's response to an {@link AdmissionRequest}. `why` is a text for the operator. */
-export type Verdict =
+export type AdmissionVerdict =
   /** `lacksEntry` is true if the leader lacks the entry that the requesting member knows to be committed. */
   | { readonly kind: "granted"; readonly clusterId: bigint; readonly lacksEntry?: boolean }
   | { readonly kind: "wait"; readonly why: string }

@@ -1,4 +1,4 @@
-import type { Agreement, Identity } from "../record";
+import type { BootstrapAgreement, Identity } from "../record";
 
 /**
  * The role that a process asks for if the cluster has no member of its name. Otherwise it replaces that member, in the same role.
@@ -19,11 +19,11 @@ export interface Flags {
   /** The name of the cluster, if it is a new one. */
   readonly cluster: string;
   /** The same name as `cluster`, if the operator has set it with `--initial-cluster-token` or `--cluster`. */
-  readonly givenCluster: string | undefined;
+  readonly explicitCluster: string | undefined;
   /** True for a raft-node that runs as a separate service. Its brokers don't let it request a member list that a majority confirms. */
   readonly isSeparateNode: boolean;
   /** `--member-id` and `--cluster-id`, which only a separate raft-node takes. Without them it discovers its ids, as a member does. */
-  readonly givenIds: Pick<Identity, "memberId" | "clusterId"> | undefined;
+  readonly explicitIds: Pick<Identity, "memberId" | "clusterId"> | undefined;
   /** What an empty directory means: "found" for an initial member that bootstraps, "added" for a member that an operator has added, or "lost" for lost data. */
   readonly whenEmpty: "found" | "added" | "lost";
   /** The members in `--initial-cluster`, with this one. */
@@ -31,7 +31,7 @@ export interface Flags {
   /** The ids of the initial members in `--initial-cluster-without`. */
   readonly without: readonly bigint[];
   /** The peer URLs of other members that the flags name. */
-  readonly givenPeers: readonly string[];
+  readonly seedPeerUrls: readonly string[];
   /** Whether `--initial-backup` is set, so that a new cluster begins with the data of a backup. */
   readonly hasInitialBackup?: boolean;
   /** `--backup-target`. Backups of this cluster there show that it has run. */
@@ -46,11 +46,11 @@ export interface Flags {
   /** Whether the member has an embedded broker. If not, the members share external brokers. In this library, only `observations/` and `brokers/` read it. */
   readonly hasOwnBroker: boolean;
   /** How long an empty initial member waits for incoming connections from members that joined later, in milliseconds. */
-  readonly callWaitMs: number;
+  readonly incomingWaitMs: number;
   /** How long `--join` waits for the first response, in milliseconds. */
   readonly joinWaitMs: number;
   /** Returns the id of the cluster that these initial members begin. */
-  readonly deriveClusterId: (directories: Agreement["directories"]) => bigint;
+  readonly deriveClusterId: (directories: BootstrapAgreement["directories"]) => bigint;
   /** Returns the NATS cluster name of a cluster's brokers. Only brokers with the same name connect. */
   readonly brokerClusterName: (cluster: string, clusterId: bigint) => string;
 }

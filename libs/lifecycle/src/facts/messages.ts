@@ -4,7 +4,7 @@
  * Members on connected brokers exchange *leader notices*. But the brokers of two clusters have different names, and refuse to connect. All that one then learns of the other is its *server info*, the NATS `INFO` line at the start of a connection, and the name under which it dials.
  */
 import type { Ancestor, ClusterIdentity, Lineage } from "@quorate/lineage";
-import type { Agreement, Vacated } from "../record";
+import type { BootstrapAgreement, VacatedAddress } from "../record";
 
 export interface BrokerName {
   /** The name of the cluster. */
@@ -29,11 +29,11 @@ export interface ServerInfoFailure {
   readonly url: string;
   readonly problem: string;
   /** Whether the problem is permanent, so that waiting doesn't help. */
-  readonly isFinal: boolean;
+  readonly isPermanent: boolean;
 }
 
 /** A leader notice: a running member's announcement of its term and its leader. */
-export interface Notice extends Surroundings {
+export interface PeerLeaderNotice extends PeerGossip {
   readonly sender: bigint;
   readonly name: string;
   readonly term: number;
@@ -44,9 +44,9 @@ export interface Notice extends Surroundings {
 }
 
 /** What a running member tells its peers about other clusters. */
-export interface Surroundings {
+export interface PeerGossip {
   /** The addresses that the sender, or any of its peers, has moved away from. */
-  readonly vacated?: readonly Vacated[] | undefined;
+  readonly vacated?: readonly VacatedAddress[] | undefined;
   /** A *rival* is another cluster of the same name that may have a leader. This is one that the sender has seen itself. */
   readonly rival?: OtherCluster | undefined;
   readonly sideReport?: SideReport | undefined;
@@ -143,7 +143,7 @@ export type InitialMemberResponse =
   | {
       readonly kind: "begun";
       /** The bootstrap agreement. `undefined` if the responder's record has none, as after a restore, or if it joined later. */
-      readonly agreement: Agreement | undefined;
+      readonly agreement: BootstrapAgreement | undefined;
       /** How much data the responder has. `undefined` while it is still starting. */
       readonly copy: CopyStatus | undefined;
     };
@@ -156,7 +156,7 @@ export interface QueriedInitialMember {
 }
 
 /** A member that has data of the cluster. */
-export interface FoundCopy {
+export interface MemberWithData {
   readonly name: string;
   readonly copy: CopyStatus | undefined;
 }

@@ -1,12 +1,12 @@
 import type { ClusterIdentity, LogEnd } from "@quorate/lineage";
 import type { MemberRole } from "@quorate/quorum";
 import type { Voter } from "../record";
-import type { AdmissionRequest, Verdict } from "./admission";
+import type { AdmissionRequest, AdmissionVerdict } from "./admission";
 import type { Corruption } from "./folder";
-import type { QueriedInitialMember, BrokerName, PeerServerInfo, ServerInfoFailure, Notice, SideReport } from "./messages";
+import type { QueriedInitialMember, BrokerName, PeerServerInfo, ServerInfoFailure, PeerLeaderNotice, SideReport } from "./messages";
 
 /** A query that a decision makes of its host. Each costs time, so it is made only when a decision needs the response. `about` names the field of {@link QueryResponses} that takes the response. */
-export type Question =
+export type HostQuery =
   | {
       readonly about: "greetings";
       readonly urls: readonly string[];
@@ -16,10 +16,10 @@ export type Question =
     }
   | { readonly about: "callers" | "notices" | "members" | "voters" | "log" | "backups" | "initialBackup" }
   /** `requiredIds` are the members to query in any case. */
-  | { readonly about: "reports"; readonly known?: readonly bigint[] }
+  | { readonly about: "reports"; readonly requiredIds?: readonly bigint[] }
   | { readonly about: "founders"; readonly self: bigint }
   /** Asks the leader for admission. A dry run changes nothing, and is granted if the member would be admitted now. */
-  | { readonly about: "admission" | "dryRun"; readonly leader: Notice; readonly request: AdmissionRequest }
+  | { readonly about: "admission" | "dryRun"; readonly leader: PeerLeaderNotice; readonly request: AdmissionRequest }
   | {
       readonly about: "past";
       readonly self: bigint;
@@ -42,15 +42,15 @@ export interface QueryResponses {
   readonly sideReports: readonly SideReport[];
   readonly initialMembers: readonly QueriedInitialMember[];
   /** The leader notices of all members that run on the same brokers, of whatever cluster. */
-  readonly notices: readonly Notice[];
+  readonly notices: readonly PeerLeaderNotice[];
   /** The member list, as a majority confirms it. */
   readonly members: MemberList | "unconfirmed";
   /** The member list as each running member has applied it. */
   readonly reports: readonly MemberReport[];
   /** Whether this member has run before. "has-founded" means that the log doesn't say so, but the bootstrap agreement names a directory of this member. "unknown" means that no queried member lists it. */
-  readonly past: "has-run" | "has-founded" | "never-ran" | "unknown";
-  readonly admission: Verdict & { readonly requestedId: bigint };
-  readonly dryRun: Verdict;
+  readonly runHistory: "has-run" | "has-founded" | "never-ran" | "unknown";
+  readonly admission: AdmissionVerdict & { readonly requestedId: bigint };
+  readonly dryRun: AdmissionVerdict;
   readonly ownData: OwnData | "unreadable";
   /** The owner and the end of this member's log, which costs much less than `ownData`. `readAt` is in milliseconds since 1970. */
   readonly log:
@@ -65,7 +65,7 @@ export interface QueryResponses {
   /** The voters as this member's own data list them. None if the data can't be read. */
   readonly voters: readonly Voter[];
   /** Whether there is disk space for a quarantine and a new copy of the data. If not, `problem` says why. */
-  readonly room: { readonly hindrance: string | undefined };
+  readonly diskSpace: { readonly problem: string | undefined };
   /** What `--backup-target` has under the name of this cluster. */
   readonly backups: ListedBackups | { readonly kind: "unreadable"; readonly problem: string };
   /** The result of checking `--initial-backup`. It is "allowed" if its store has no later backups, except those that the operator has chosen to ignore. */
@@ -75,7 +75,7 @@ export interface QueryResponses {
 /** An `--initial-backup` that is not, or may not be, the newest state. Either `newest` is the id of the newest backup, or `doubt` says why the backups don't show which that is. */
 export interface OldInitialBackup {
   readonly kind: "old-initial-backup";
-  readonly named: string;
+  readonly backupId: string;
   readonly last: NonNullable<ListedBackups["last"]>;
   readonly newest?: string;
   readonly doubt?: string;

@@ -1,7 +1,7 @@
 import type { Lineage, LogEnd } from "@quorate/lineage";
 import type { MemberRecord } from "../record";
 import type { Flags } from "./flags";
-import type { CopyStatus, Notice } from "./messages";
+import type { CopyStatus, PeerLeaderNotice } from "./messages";
 import type { QueryResponses, ListedMember } from "./questions";
 
 /** What a running member knows about itself. */
@@ -12,14 +12,14 @@ export interface RunningMember {
   readonly cluster: string;
   readonly lineage: Lineage;
   readonly memberId: bigint;
-  readonly own: CopyStatus;
+  readonly ownStatus: CopyStatus;
   readonly writes: {
     /** A lower bound for the time of the member's newest revision, in milliseconds since 1970. */
-    readonly after: number;
+    readonly writtenAfter: number;
     /** Whether a recovery has made the member's cluster, and the member has applied no client write since. */
     readonly isUnused: boolean;
     /** Whether the member's log certainly lacks this entry. */
-    readonly lacks: (entry: LogEnd) => boolean;
+    readonly lacksEntry: (entry: LogEnd) => boolean;
   };
   /** The list of members, as this one has applied it. */
   readonly members: readonly Pick<ListedMember, "id" | "peerUrls">[];
@@ -30,11 +30,11 @@ export interface ReviewInput extends RunningMember {
   /** Whether `quorate recover` has left a recovery intent in the directory. */
   readonly hasRecoveryIntent?: boolean;
   /** Whether a clone of this member's cluster has dialed it lately, to announce that it exists. */
-  readonly isCalledByClone?: boolean | undefined;
+  readonly isDialedByClone?: boolean | undefined;
   /** The responses that the host has collected for this review. `initialMembers` has those of the other voters, which are queried only while this member has no leader. */
   readonly responses: Partial<Pick<QueryResponses, "initialMembers" | "notices" | "serverInfos" | "callers" | "sideReports">>;
   /** The `otherRestores` of the last review. */
-  readonly otherRestores?: readonly Notice[] | undefined;
+  readonly otherRestores?: readonly PeerLeaderNotice[] | undefined;
   /** For how many milliseconds the reviews have reported `seesOtherBrokers`. */
-  readonly metMs: number;
+  readonly otherBrokersSeenMs: number;
 }

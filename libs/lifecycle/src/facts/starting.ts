@@ -11,9 +11,9 @@ export interface StartInput {
   /** The responses to the queries of this round. A missing response has not been requested yet. */
   readonly responses: Partial<QueryResponses>;
   /** The names of all members that this process has seen running, in any round. */
-  readonly met: readonly string[];
+  readonly seenMembers: readonly string[];
   /** The brokers that this process is connected to. */
-  readonly network: Network | undefined;
+  readonly network: BrokerNetwork | undefined;
   /** How the last attempt at a takeover from etcd has ended in this process. */
   readonly takeover: TakeoverOutcome | undefined;
   /** Milliseconds since this process began to decide. */
@@ -24,18 +24,18 @@ export interface StartInput {
 }
 
 /** The brokers through which a member talks to its peers. */
-export interface Network extends BrokerName {
+export interface BrokerNetwork extends BrokerName {
   /** The clusters that this one has replaced. The member's broker names them in its server info. */
   readonly ancestors: readonly Ancestor[];
   /** Peer URLs to dial, in addition to those in the flags. */
   readonly peers: readonly string[];
   /** Peer URLs that must not be dialed, even if the flags name them. */
-  readonly avoided?: readonly string[] | undefined;
+  readonly blockedUrls?: readonly string[] | undefined;
   /**
    * Set if no address of `--join` answered, but a broker of this cluster dialed this process. That broker may only be looking for a former
    * member that had the same address.
    */
-  readonly hasCalled?: boolean | undefined;
+  readonly isFromIncomingConnection?: boolean | undefined;
 }
 
 /** How an attempt to take over etcd's data has ended. */

@@ -1,20 +1,20 @@
 import {
   ADMITTED,
-  advised,
+  nextStepWithAdvice,
   queryStep,
   STORES_NEW_ID,
-  EMPTY,
-  emptyWith,
+  EMPTY_DIRECTORY,
+  emptyDirectoryWith,
   createStartInput,
   IDENTITY,
   JOINING,
   LEADER,
   LINEAGE,
-  next,
+  decideNext,
   NODE_WITHOUT_IDS,
   OFFLINE,
   RAFT_NODE,
-  says,
+  matchesText,
   withAdvice,
   type FakeResponses,
 } from "../../testing/starting-member";
@@ -26,12 +26,12 @@ const NETWORK = { cluster: "d", brokerCluster: "d", ancestors: [], peers: [] };
 const ANCESTORS = [{ clusterId: 3n }];
 
 describe("a member that asks for admission", () => {
-  const joining = emptyWith({ membership: JOINING });
+  const joining = emptyDirectoryWith({ membership: JOINING });
   const told = (kind: string, askedId = 7n): FakeResponses => ({
     notices: [LEADER],
     admission: { kind, why: "no", clusterId: 8n, requestedId: askedId },
   });
-  const step = (heard: FakeResponses, flags = {}) => next(flags, joining, heard);
+  const step = (heard: FakeResponses, flags = {}) => decideNext(flags, joining, heard);
 
   it("asks the leader of the cluster in its flags", () => {
     expect(step({ notices: undefined })).toEqual(queryStep("notices"));
@@ -52,7 +52,7 @@ describe("a member that asks for admission", () => {
 
   it("joins neither of two clusters", () => {
     const notices = [LEADER, { ...LEADER, lineage: { clusterId: 9n, ancestors: [] } }];
-    expect(advised({}, joining, { notices })).toMatchObject({
+    expect(nextStepWithAdvice({}, joining, { notices })).toMatchObject({
       kind: "wait",
       reason: { kind: "admission", delay: { kind: "two-leaders" } },
       remedy: { kind: "choose-cluster" },
@@ -60,11 +60,11 @@ describe("a member that asks for admission", () => {
   });
 
   it("asks under the stored id after a restart, and under a new one if that was removed", () => {
-    expect(next({}, joining, { notices: [LEADER] })).toMatchObject({
-      question: { request: { id: 7n } },
+    expect(decideNext({}, joining, { notices: [LEADER] })).toMatchObject({
+      query: { request: { id: 7n } },
     });
     const admission = { kind: "expired", why: "", requestedId: 7n };
-    expect(next({}, joining, { notices: [LEADER], admission })).toMatchObject({
+    expect(decideNext({}, joining, { notices: [LEADER], admission })).toMatchObject({
       record: { membership: { state: "joining", memberId: 77n } },
     });
   });
@@ -81,8 +81,8 @@ describe("a member that asks for admission", () => {
     });
     expect(withAdvice(step(told("refused")))).toMatchObject({
       reason: { kind: "admission-refused", verdict: { why: "no" } },
-      record: EMPTY.record,
-      ...says(/: no\.$/),
+      record: EMPTY_DIRECTORY.record,
+      ...matchesText(/: no\.$/),
     });
   });
 
@@ -90,19 +90,19 @@ describe("a member that asks for admission", () => {
     const stored = step(told("granted"));
     const identity = { ...IDENTITY, memberId: 7n, origin: "joined", hasRun: false, peers: [] };
     expect(withAdvice(stored)).toEqual({
-      ...{ kind: "write", warning: { kind: "admitted", memberId: 7n }, ...says(/admitted/) },
-      record: { ...EMPTY.record, identity, lineage: LINEAGE, membership: ADMITTED },
+      ...{ kind: "write", warning: { kind: "admitted", memberId: 7n }, ...matchesText(/admitted/) },
+      record: { ...EMPTY_DIRECTORY.record, identity, lineage: LINEAGE, membership: ADMITTED },
     });
     const { record } = stored as { record: MemberRecord };
-    expect(next({}, emptyWith(record), told("granted"))).toEqual({
+    expect(decideNext({}, emptyDirectoryWith(record), told("granted"))).toEqual({
       kind: "run",
       identity,
       lineage: LINEAGE,
       data: "create",
       warnings: [],
     });
-    expect(next({}, emptyWith({ ...record, membership: JOINING }), told("granted"))).toEqual(stored);
-    expect(advised({ forceNewCluster: true }, emptyWith(record), told("granted"))).toMatchObject({
+    expect(decideNext({}, emptyDirectoryWith({ ...record, membership: JOINING }), told("granted"))).toEqual(stored);
+    expect(nextStepWithAdvice({ forceNewCluster: true }, emptyDirectoryWith(record), told("granted"))).toMatchObject({
       ...{
         identity: { forced: { clusterId: 8n } },
         warnings: [{ kind: "force-ignored", because: "joining" }],
@@ -112,12 +112,12 @@ describe("a member that asks for admission", () => {
   });
 
   it("gives up a granted id with its directory, because it may have voted under it", () => {
-    expect(next({}, emptyWith({ membership: ADMITTED, directoryId: undefined }))).toMatchObject(STORES_NEW_ID);
-    expect(next({}, emptyWith({ membership: JOINING, directoryId: undefined })).kind).toBe("wait");
+    expect(decideNext({}, emptyDirectoryWith({ membership: ADMITTED, directoryId: undefined }))).toMatchObject(STORES_NEW_ID);
+    expect(decideNext({}, emptyDirectoryWith({ membership: JOINING, directoryId: undefined })).kind).toBe("wait");
   });
 
   it("quarantines the log of a start under another id", () => {
-    expect(next({ mustJoin: true }, { ...EMPTY, contents: "unused-log" })).toMatchObject({
+    expect(decideNext({ mustJoin: true }, { ...EMPTY_DIRECTORY, contents: "unused-log" })).toMatchObject({
       kind: "quarantine",
       part: "data",
     });
@@ -129,7 +129,7 @@ describe("a member that asks for admission", () => {
       "only its former place from a caller",
       "voter",
       {},
-      { network: { ...NETWORK, hasCalled: true } },
+      { network: { ...NETWORK, isFromIncomingConnection: true } },
       "return",
     ],
     ["a vote as a former member", "return", { addresses: { rejoin: [] } }, {}, "voter"],
@@ -142,7 +142,7 @@ describe("a member that asks for admission", () => {
     ],
     ["no vote as a spare", "spare", { addresses: { rejoin: [] } }, {}, "spare"],
   ])("asks for %s", (_, requestedRole, record, more, role) => {
-    expect(chooseRequestedRole(createStartInput({ requestedRole }, emptyWith(record), { notices: undefined }, more))).toBe(
+    expect(chooseRequestedRole(createStartInput({ requestedRole }, emptyDirectoryWith(record), { notices: undefined }, more))).toBe(
       role,
     );
   });
@@ -153,9 +153,9 @@ describe("a member that asks for admission", () => {
     ];
     const record = { ...NO_RECORD, membership: JOINING };
     expect(
-      next(
+      decideNext(
         { ...NODE_WITHOUT_IDS, requestedRole: "voter" },
-        { ...EMPTY, record, hasQuarantined: true },
+        { ...EMPTY_DIRECTORY, record, hasQuarantined: true },
         { notices },
       ),
     ).toMatchObject(queryStep("admission", { request: { requestedRole: "standby" } }));

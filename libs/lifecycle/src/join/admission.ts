@@ -1,23 +1,23 @@
-import type { AdmissionDelay, LeaderRefusal, Unfitness } from "../advice";
-import type { AdmissionRequest, StartInput, RequestedRole, Verdict } from "../facts";
+import type { AdmissionDelay, LeaderRefusal, UnusableDataReason } from "../advice";
+import type { AdmissionRequest, StartInput, RequestedRole, AdmissionVerdict } from "../facts";
 import { findLeader, isClusterFailedOver, isClusterRecovered, isFromLeader } from "../observations";
 import { hasRequestedId, lineageOf } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";
-import { firstRun } from "./first-run";
+import { startFirstRun } from "./first-run";
 
 export type AdmissionOutcome =
-  | Extract<Verdict, { kind: "granted" }>
+  | Extract<AdmissionVerdict, { kind: "granted" }>
   | { readonly kind: "refused"; readonly verdict: LeaderRefusal }
   /** The leader has not decided yet. `step` makes a query, or waits. */
   | { readonly kind: "pending"; readonly step: Step };
 
 /** Whether an empty directory must ask the leader for a new id. It must never bootstrap a cluster, or take an id that it had before. */
 export function needsNewId(input: StartInput): boolean {
-  return input.flags.mustJoin || hasLeftFormerId(input);
+  return input.flags.mustJoin || hasAbandonedFormerId(input);
 }
 
 /** Like {@link needsNewId}, but judged only by what is on the disk. */
-export function hasLeftFormerId({ directory: { hasQuarantined, record } }: StartInput): boolean {
+export function hasAbandonedFormerId({ directory: { hasQuarantined, record } }: StartInput): boolean {
   return hasQuarantined === true || hasRequestedId(record.membership) || record.addresses.rejoin !== undefined;
 }
 
@@ -26,7 +26,7 @@ export function hasLeftFormerId({ directory: { hasQuarantined, record } }: Start
  *
  * @param clusterId The cluster in which a member has run in this directory.
  */
-export function joinUnderNewId(input: StartInput, clusterId = input.flags.givenIds?.clusterId): Step {
+export function joinUnderNewId(input: StartInput, clusterId = input.flags.explicitIds?.clusterId): Step {
   const { directory, randomIds } = input;
   const { record } = directory;
   const id = findStoredId(input);
@@ -41,7 +41,7 @@ export function joinUnderNewId(input: StartInput, clusterId = input.flags.givenI
       ...refuse({ kind: "admission-refused", verdict: outcome.verdict }),
       record: { ...record, membership: { state: "blank" } },
     };
-  return firstRun(input, { memberId: id, clusterId: outcome.clusterId, origin: "joined" }, "admitted");
+  return startFirstRun(input, { memberId: id, clusterId: outcome.clusterId, origin: "joined" }, "admitted");
 }
 
 /** Returns the member id that an earlier step has stored in this directory, unless a new one is needed. */
@@ -70,7 +70,7 @@ export function chooseRequestedRole(input: StartInput): RequestedRole {
     // A former member that the operator has removed since a failover must not take a vote back to the lost site.
     return wasMember && isClusterFailedOver(input) ? "standby" : "voter";
   }
-  return network?.hasCalled === true ? "return" : flags.requestedRole;
+  return network?.isFromIncomingConnection === true ? "return" : flags.requestedRole;
 }
 
 /**
@@ -82,11 +82,11 @@ export function requestAdmission(
   { responses, directory }: StartInput,
   about: "admission" | "dryRun",
   request: AdmissionRequest,
-  dataProblem?: Unfitness,
+  dataProblem?: UnusableDataReason,
 ): AdmissionOutcome {
   const pending = (step: Step): AdmissionOutcome => ({ kind: "pending", step });
   const delayed = (delay: AdmissionDelay): AdmissionOutcome =>
-    pending(wait({ kind: "admission", delay, ...(dataProblem && { unfitness: dataProblem }) }));
+    pending(wait({ kind: "admission", delay, ...(dataProblem && { dataProblem }) }));
   if (responses.notices === undefined) return pending(ask({ about: "notices" }));
   const { id, clusterId } = request;
   const leader = findLeader(

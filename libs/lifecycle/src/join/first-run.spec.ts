@@ -1,6 +1,6 @@
 import {
   queryStep,
-  emptyWith,
+  emptyDirectoryWith,
   createStartInput,
   IDENTITY,
   LEADER,
@@ -11,7 +11,7 @@ import {
 } from "../../testing/starting-member";
 import type { StartInput } from "../facts";
 import type { MemberRecord } from "../record";
-import { firstRun } from "./first-run";
+import { startFirstRun } from "./first-run";
 
 const NETWORK = { cluster: "d", brokerCluster: "d", ancestors: [], peers: [] };
 const ANCESTORS = [{ clusterId: 3n }];
@@ -19,7 +19,7 @@ const ANCESTORS = [{ clusterId: 3n }];
 describe("a member before its first run", () => {
   const ids = { memberId: 1n, clusterId: 8n, origin: "joined" } as const;
   const step = (heard: FakeResponses, record: Partial<MemberRecord> = {}, more = {}) =>
-    firstRun(createStartInput({}, emptyWith(record), heard, more), ids);
+    startFirstRun(createStartInput({}, emptyDirectoryWith(record), heard, more), ids);
   const follower = (mark: number, more = {}) => ({
     ...LEADER,
     sender: 3n,
@@ -68,10 +68,10 @@ describe("a member before its first run", () => {
   });
 
   it("asks nobody for the lineage that it has agreed on, unless it is admitted anew", () => {
-    const directory = emptyWith({ agreement: { clusterId: 8n, directories: new Map() } });
+    const directory = emptyDirectoryWith({ agreement: { clusterId: 8n, directories: new Map() } });
     const facts = createStartInput({}, directory, { notices: undefined });
-    expect(firstRun(facts, ids).kind).toBe("write");
-    expect(firstRun(facts, ids, "admitted")).toEqual(queryStep("notices"));
+    expect(startFirstRun(facts, ids).kind).toBe("write");
+    expect(startFirstRun(facts, ids, "admitted")).toEqual(queryStep("notices"));
   });
 
   it("learns the addresses that the members of its cluster have vacated", () => {
@@ -84,8 +84,8 @@ describe("a member before its first run", () => {
     const notices = [LEADER, follower(5, { vacated: [{ memberId: 3n, url: "http://a" }] })];
     const { record } = step({ notices }) as { record: MemberRecord };
     const after = (givenPeers: string[], network: StartInput["network"]) =>
-      firstRun(createStartInput({ givenPeers }, emptyWith(record), { notices }, { network }), ids);
-    const avoiding = { ...NETWORK, avoided: ["http://a"] };
+      startFirstRun(createStartInput({ seedPeerUrls: givenPeers }, emptyDirectoryWith(record), { notices }, { network }), ids);
+    const avoiding = { ...NETWORK, blockedUrls: ["http://a"] };
     expect(after(["http://a", "http://b"], NETWORK)).toEqual({ kind: "connect", network: avoiding });
     expect(after(["http://a", "http://b"], avoiding).kind).toBe("run");
     expect(after(["http://b"], NETWORK).kind).toBe("run");

@@ -1,8 +1,8 @@
 import type { Lineage } from "@quorate/lineage";
 import { mergeVacated } from "../addresses";
 import { updateOwnBroker } from "../brokers";
-import type { StartInput, Notice } from "../facts";
-import { areRestoredApart, findLeader, isOfCluster } from "../observations";
+import type { StartInput, PeerLeaderNotice } from "../facts";
+import { haveDifferentRestorePoints, findLeader, isOfCluster } from "../observations";
 import { hasRequestedId, lineageOf, withAddresses, type Identity, type MemberRecord } from "../record";
 import { ask, wait, write, type Step } from "../step";
 
@@ -13,7 +13,7 @@ type Ids = Pick<Identity, "memberId" | "clusterId" | "origin">;
  *
  * @param idSource "admitted": the leader has just granted the id. "listed": it comes from the initial members, the flags, etcd or the list of members.
  */
-export function firstRun(input: StartInput, ids: Ids, idSource: "admitted" | "listed" = "listed"): Step {
+export function startFirstRun(input: StartInput, ids: Ids, idSource: "admitted" | "listed" = "listed"): Step {
   const { flags, directory } = input;
   const { record } = directory;
   const { identity, membership } = record;
@@ -27,7 +27,7 @@ export function firstRun(input: StartInput, ids: Ids, idSource: "admitted" | "li
   if (!isStored) return storeIdentity(input, ids, idSource === "admitted");
   const lineage = lineageOf(record, clusterId);
   // Recording `--force-new-cluster` now keeps it from taking effect at the next start too.
-  const forced = flags.forceNewCluster ? { clusterId, token: flags.givenCluster } : undefined;
+  const forced = flags.forceNewCluster ? { clusterId, token: flags.explicitCluster } : undefined;
   const warnings = forced ? ([{ kind: "force-ignored", because: "joining" }] as const) : [];
   return (
     updateOwnBroker(input, lineage) ?? {
@@ -58,7 +58,7 @@ function storeIdentity(input: StartInput, ids: Ids, isAdmitted: boolean): Step {
 
   if (responses.notices === undefined) return ask({ about: "notices" });
   // This member's vote would choose between the restore points.
-  if (areRestoredApart(responses.notices)) return wait({ kind: "restored-apart" });
+  if (haveDifferentRestorePoints(responses.notices)) return wait({ kind: "restored-apart" });
   const [trusted, ...others] = trustedNotices(responses.notices, clusterId, isAdmitted);
   // The list of members may have come from either of two clusters with this id.
   if (others.some((other) => !isOfCluster(other, trusted!.lineage))) return wait({ kind: "two-clusters" });
@@ -72,8 +72,8 @@ function storeIdentity(input: StartInput, ids: Ids, isAdmitted: boolean): Step {
 }
 
 /** Returns the leader notices from which this member may take the lineage of the cluster that gave it its id. */
-function trustedNotices(notices: readonly Notice[], clusterId: bigint, isAdmitted: boolean): Notice[] {
-  const hasThisId = ({ lineage }: Notice): boolean => lineage?.clusterId === clusterId;
+function trustedNotices(notices: readonly PeerLeaderNotice[], clusterId: bigint, isAdmitted: boolean): PeerLeaderNotice[] {
+  const hasThisId = ({ lineage }: PeerLeaderNotice): boolean => lineage?.clusterId === clusterId;
   const leaderLookup = findLeader(notices, { clusterId });
   if (leaderLookup.kind !== "leader" || leaderLookup.notice.lineage === undefined) return notices.filter(hasThisId);
   const { notice: leader } = leaderLookup;

@@ -1,18 +1,18 @@
-import { peerResponses, begunWith, EMPTY_RESPONSE, initialMemberStep } from "../../testing/empty-founder";
+import { peerResponses, begunResponse, EMPTY_RESPONSE, initialMemberStep } from "../../testing/empty-founder";
 import {
-  advised,
+  nextStepWithAdvice,
   queryStep,
   STORES_NEW_ID,
-  EMPTY,
+  EMPTY_DIRECTORY,
   FOLLOWER,
-  joinsAs,
+  joinStep,
   LEADER,
-  list,
-  listed,
-  next,
+  memberListWith,
+  listedMember,
+  decideNext,
   NODE_WITHOUT_IDS,
   RAFT_NODE,
-  says,
+  matchesText,
 } from "../../testing/starting-member";
 import type { StartInput } from "../facts";
 import { NO_RECORD } from "../record";
@@ -22,71 +22,71 @@ describe("an empty initial member", () => {
   it("says where the data are while the cluster doesn't serve", () => {
     const copy = { revision: 5, lastIndex: 9 };
     expect(
-      initialMemberStep({ ...peerResponses(begunWith("lost", copy), begunWith()), notices: [FOLLOWER] }),
+      initialMemberStep({ ...peerResponses(begunResponse("lost", copy), begunResponse()), notices: [FOLLOWER] }),
     ).toMatchObject({
-      ...{ kind: "wait", remedy: { kind: "restore-majority" }, isUsual: true },
+      ...{ kind: "wait", remedy: { kind: "restore-majority" }, isExpected: true },
       reason: { kind: "cluster-has-run", hasLostData: true, copies: [{ name: "m2", copy }, { name: "m3" }] },
-      ...says(/has lost its data. They are on m2 \(revision 5, raft index 9\), m3$/),
+      ...matchesText(/has lost its data. They are on m2 \(revision 5, raft index 9\), m3$/),
     });
     expect(initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: [FOLLOWER] })).toMatchObject({
       reason: { kind: "cluster-has-run", hasLostData: false, copies: [] },
-      ...says(/none of its data$/),
+      ...matchesText(/none of its data$/),
     });
   });
 
   it("takes no listed id while an empty initial member responds in place of a running one", () => {
-    const heard = { ...peerResponses(EMPTY_RESPONSE, begunWith()), members: list(listed(1n, "m1", false)) };
+    const heard = { ...peerResponses(EMPTY_RESPONSE, begunResponse()), members: memberListWith(listedMember(1n, "m1", false)) };
     expect(initialMemberStep({ ...heard, notices: [LEADER] })).toMatchObject({ kind: "wait" });
-    expect(initialMemberStep({ ...heard, notices: [{ ...LEADER, sender: 3n, leader: 3n }] })).toMatchObject(joinsAs(1n));
+    expect(initialMemberStep({ ...heard, notices: [{ ...LEADER, sender: 3n, leader: 3n }] })).toMatchObject(joinStep(1n));
   });
 
   it.each<[string, string | undefined, object[], object]>([
-    ["joins if it has never run", undefined, [listed(1n, "old", false)], joinsAs(1n)],
-    ["joins under the id with which it was added again", "lost", [listed(5n, "m1", false)], joinsAs(5n)],
+    ["joins if it has never run", undefined, [listedMember(1n, "old", false)], joinStep(1n)],
+    ["joins under the id with which it was added again", "lost", [listedMember(5n, "m1", false)], joinStep(5n)],
     [
       "ends if it has run",
       undefined,
-      [listed(1n, "m1", true)],
+      [listedMember(1n, "m1", true)],
       { reason: { kind: "has-run-before", memberId: 1n }, remedy: { kind: "replace-member", id: "1" } },
     ],
     [
       "ends if it has lost its directory",
       "lost",
-      [listed(1n, "m1", false)],
+      [listedMember(1n, "m1", false)],
       { reason: { kind: "has-run-before", memberId: 1n }, remedy: { kind: "replace-member" } },
     ],
     [
       "ends if it is not listed",
       undefined,
       [],
-      { reason: { kind: "not-listed" }, remedy: { kind: "add-member" }, ...says(/does not know it/) },
+      { reason: { kind: "not-listed" }, remedy: { kind: "add-member" }, ...matchesText(/does not know it/) },
     ],
   ])("beside a cluster that serves %s", (_, directory, members, expected) => {
-    const heard = { ...peerResponses(begunWith(directory), undefined), members: list(...members) };
+    const heard = { ...peerResponses(begunResponse(directory), undefined), members: memberListWith(...members) };
     expect(initialMemberStep(heard)).toMatchObject(expected);
   });
 
   it.each<[string, string | undefined, object, object]>([
-    ["joins if it has never run", undefined, listed(1n, "old", false), joinsAs(1n)],
-    ["joins if it was added again", "lost", listed(5n, "m1", false), joinsAs(5n)],
-    ["waits if it has lost its directory", "lost", listed(1n, "m1", false), { kind: "wait" }],
-    ["waits if it has run", undefined, listed(1n, "m1", true), { kind: "wait" }],
-    ["waits if another one is missing", undefined, listed(5n, "m5", false), { kind: "wait" }],
+    ["joins if it has never run", undefined, listedMember(1n, "old", false), joinStep(1n)],
+    ["joins if it was added again", "lost", listedMember(5n, "m1", false), joinStep(5n)],
+    ["waits if it has lost its directory", "lost", listedMember(1n, "m1", false), { kind: "wait" }],
+    ["waits if it has run", undefined, listedMember(1n, "m1", true), { kind: "wait" }],
+    ["waits if another one is missing", undefined, listedMember(5n, "m5", false), { kind: "wait" }],
   ])("beside a cluster that needs one more voter %s", (_, directory, member, expected) => {
-    const heard = peerResponses(begunWith(directory), undefined);
+    const heard = peerResponses(begunResponse(directory), undefined);
     expect(initialMemberStep({ ...heard, members: undefined })).toEqual(queryStep("members"));
     expect(initialMemberStep({ ...heard, reports: undefined })).toEqual(queryStep("reports"));
     expect(
-      initialMemberStep({ ...heard, reports: [{ ...list(member), memberId: 2n, appliedIndex: 3 }] }),
+      initialMemberStep({ ...heard, reports: [{ ...memberListWith(member), memberId: 2n, appliedIndex: 3 }] }),
     ).toMatchObject(expected);
   });
 
   it("as a raft-node is replaced only once the cluster has a leader", () => {
-    const lost = peerResponses(begunWith("lost"), begunWith("lost", { hasLeader: false }));
+    const lost = peerResponses(begunResponse("lost"), begunResponse("lost", { hasLeader: false }));
     const healing = { ...RAFT_NODE, autoHeal: true };
     expect(initialMemberStep({ ...lost, notices: [FOLLOWER] }, healing)).toHaveProperty("kind", "wait");
     expect(initialMemberStep({ ...lost, notices: [FOLLOWER, LEADER] }, healing)).toMatchObject(STORES_NEW_ID);
-    const led = peerResponses(begunWith("lost"), begunWith("lost", { hasLeader: true }));
+    const led = peerResponses(begunResponse("lost"), begunResponse("lost", { hasLeader: true }));
     expect(initialMemberStep(led, RAFT_NODE)).toMatchObject({
       reason: { kind: "has-run-before", memberId: 1n },
       remedy: { id: "1" },
@@ -100,10 +100,10 @@ describe("an empty initial member that a recovered cluster has called", () => {
     const flags = { name: "m2", cluster: "c", whenEmpty: "found", hasOwnBroker: true, initialMembers };
     const brokers = { cluster: "c", brokerCluster: "c~9" };
     const facts = {
-      flags: { ...flags, peerUrls: ["http://m2"], givenPeers: [], without: [] },
+      flags: { ...flags, peerUrls: ["http://m2"], seedPeerUrls: [], without: [] },
       directory: { contents: "empty", record: { ...NO_RECORD, directoryId: "new" } },
       network: { ...brokers, ancestors: [], peers: [] },
-      met: [],
+      seenMembers: [],
       responses: {
         ...{ serverInfos: [], callers: [brokers], notices: [], initialMembers: [initialMembers[0], initialMembers[2]] },
         members: { clusterId: 9n, members: [{ id: 7n, peerUrls: ["http://m1"], clientUrls: [] }] },
@@ -116,20 +116,20 @@ describe("an empty initial member that a recovered cluster has called", () => {
 describe("a raft-node without data and ids", () => {
   it("waits for the response of an initial member that runs", () => {
     const initialMembers = [{ id: LEADER.sender, name: LEADER.name, response: undefined }];
-    expect(next(NODE_WITHOUT_IDS, EMPTY, { notices: [LEADER], founders: initialMembers, reports: undefined })).toMatchObject({
+    expect(decideNext(NODE_WITHOUT_IDS, EMPTY_DIRECTORY, { notices: [LEADER], founders: initialMembers, reports: undefined })).toMatchObject({
       kind: "wait",
     });
   });
 
   it("takes its id as a late initial member only if it has never run", () => {
     const reports = [{ clusterId: 8n, members: [{ id: 1n, peerUrls: [] }] }];
-    const after = (past: string) => advised(NODE_WITHOUT_IDS, EMPTY, { notices: [LEADER], reports, past });
+    const after = (past: string) => nextStepWithAdvice(NODE_WITHOUT_IDS, EMPTY_DIRECTORY, { notices: [LEADER], reports, past });
     expect(after("unknown")).toMatchObject({ kind: "wait" });
     expect(after("never-ran")).toMatchObject({ record: { identity: { memberId: 1n, origin: "joined" } } });
     for (const past of ["has-run", "has-founded"])
       expect(after(past)).toMatchObject({
         reason: { kind: "has-run-before", memberId: 1n },
-        ...says(/has run before/),
+        ...matchesText(/has run before/),
       });
   });
 });

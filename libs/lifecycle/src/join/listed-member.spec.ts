@@ -1,22 +1,22 @@
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import {
-  advised,
+  nextStepWithAdvice,
   queryStep,
   STORES_NEW_ID,
-  EMPTY,
-  emptyWith,
+  EMPTY_DIRECTORY,
+  emptyDirectoryWith,
   FLAGS,
   FOLLOWER,
   IDENTITY,
-  joinsAs,
+  joinStep,
   LEADER,
   LINEAGE,
-  list,
-  listed,
-  next,
+  memberListWith,
+  listedMember,
+  decideNext,
   RAFT_NODE,
-  says,
-  UNUSED,
+  matchesText,
+  UNUSED_DIRECTORY,
 } from "../../testing/starting-member";
 import type { QueryResponses, MemberReport } from "../facts";
 import { reportForAwaitedVoter } from "./listed-member";
@@ -68,14 +68,14 @@ describe("an empty member that a person has added", () => {
   const added = { whenEmpty: "added" } as const;
 
   it("waits for the list of members, and takes the id at its peer URLs, in any order", () => {
-    expect(next(added, EMPTY, { members: undefined })).toEqual(queryStep("members"));
-    expect(advised(added, EMPTY)).toMatchObject({
+    expect(decideNext(added, EMPTY_DIRECTORY, { members: undefined })).toEqual(queryStep("members"));
+    expect(nextStepWithAdvice(added, EMPTY_DIRECTORY)).toMatchObject({
       kind: "wait",
       reason: { kind: "member-id-unknown" },
       remedy: { kind: "restore-majority" },
     });
-    const members = list({ ...listed(4n, "", false), peerUrls: ["c", "a", "b"] });
-    expect(next({ ...added, peerUrls: ["b", "c", "a"] }, EMPTY, { members })).toMatchObject(joinsAs(4n));
+    const members = memberListWith({ ...listedMember(4n, "", false), peerUrls: ["c", "a", "b"] });
+    expect(decideNext({ ...added, peerUrls: ["b", "c", "a"] }, EMPTY_DIRECTORY, { members })).toMatchObject(joinStep(4n));
   });
 
   it.each([
@@ -86,21 +86,21 @@ describe("an empty member that a person has added", () => {
       clusterId: 8n,
       members: [{ id: 4n, peerUrls: FLAGS.peerUrls, clientUrls, role: "voter" }],
     };
-    expect(next({ whenEmpty: "added" }, EMPTY, { members, notices: [LEADER] }).kind).toBe(kind);
+    expect(decideNext({ whenEmpty: "added" }, EMPTY_DIRECTORY, { members, notices: [LEADER] }).kind).toBe(kind);
   });
 
   it("is admitted without being listed only with --auto-heal, or by a recovered cluster", () => {
-    const members = list();
-    expect(next(added, EMPTY, { members, notices: undefined })).toEqual(queryStep("notices"));
-    expect(advised(added, EMPTY, { members })).toMatchObject({
+    const members = memberListWith();
+    expect(decideNext(added, EMPTY_DIRECTORY, { members, notices: undefined })).toEqual(queryStep("notices"));
+    expect(nextStepWithAdvice(added, EMPTY_DIRECTORY, { members })).toMatchObject({
       reason: { kind: "not-listed" },
-      ...says(/no member has the peer URL http:..m1/),
+      ...matchesText(/no member has the peer URL http:..m1/),
     });
-    expect(next({ ...added, autoHeal: true }, EMPTY, { members })).toMatchObject(STORES_NEW_ID);
+    expect(decideNext({ ...added, autoHeal: true }, EMPTY_DIRECTORY, { members })).toMatchObject(STORES_NEW_ID);
     const notices = [{ ...LEADER, lineage: { ...LINEAGE, ancestors: [{ clusterId: 3n }] } }];
-    expect(next(added, EMPTY, { members, notices })).toMatchObject(STORES_NEW_ID);
+    expect(decideNext(added, EMPTY_DIRECTORY, { members, notices })).toMatchObject(STORES_NEW_ID);
     const network = { cluster: "c", brokerCluster: "c~9", ancestors: [], peers: [] };
-    expect(next(added, EMPTY, { members, notices: [LEADER] }, { network }).kind).toBe("refuse");
+    expect(decideNext(added, EMPTY_DIRECTORY, { members, notices: [LEADER] }, { network }).kind).toBe("refuse");
   });
 
   describe("as a raft-node", () => {
@@ -109,33 +109,33 @@ describe("an empty member that a person has added", () => {
     const stranger = { ...LEADER, sender: 9n, lineage: { clusterId: 9n, ancestors: [] } };
 
     it("asks the members of its own cluster for its past", () => {
-      expect(next(node, UNUSED, { notices: undefined })).toEqual(queryStep("notices"));
-      expect(advised(node, UNUSED)).toMatchObject({
+      expect(decideNext(node, UNUSED_DIRECTORY, { notices: undefined })).toEqual(queryStep("notices"));
+      expect(nextStepWithAdvice(node, UNUSED_DIRECTORY)).toMatchObject({
         reason: { kind: "cluster-silent", seesOtherCluster: false },
         remedy: { kind: "restore-majority" },
-        isUsual: true,
+        isExpected: true,
       });
-      expect(advised(node, UNUSED, { notices: [stranger] })).toMatchObject({
+      expect(nextStepWithAdvice(node, UNUSED_DIRECTORY, { notices: [stranger] })).toMatchObject({
         reason: { kind: "cluster-silent", seesOtherCluster: true },
         remedy: { kind: "choose-cluster" },
       });
-      expect(next(node, UNUSED, { notices: [stranger, LEADER] })).toEqual(
+      expect(decideNext(node, UNUSED_DIRECTORY, { notices: [stranger, LEADER] })).toEqual(
         queryStep("past", { self: 1n, peerIds: [2n], clusterIdentity: { clusterId: 8n } }),
       );
     });
 
     it("repeats a first start unless it has run elsewhere since", () => {
-      const begun = emptyWith({ identity: { ...IDENTITY, hasRun: false, origin: "joined" } });
-      expect(next(healing, begun, { notices: [LEADER], past: "never-ran" })).toMatchObject(joinsAs(1n));
-      expect(advised(node, begun, { notices: [LEADER], past: "has-run" })).toMatchObject({
+      const begun = emptyDirectoryWith({ identity: { ...IDENTITY, hasRun: false, origin: "joined" } });
+      expect(decideNext(healing, begun, { notices: [LEADER], past: "never-ran" })).toMatchObject(joinStep(1n));
+      expect(nextStepWithAdvice(node, begun, { notices: [LEADER], past: "has-run" })).toMatchObject({
         reason: { kind: "has-run-before", memberId: 1n },
         remedy: { id: "1" },
       });
     });
 
     it("begins if the initial members may have agreed on this directory", () => {
-      expect(next(node, EMPTY, { notices: [LEADER], past: "has-founded" })).toMatchObject(joinsAs(1n));
-      expect(advised(node, UNUSED, { notices: [LEADER], past: "has-run" })).toMatchObject({
+      expect(decideNext(node, EMPTY_DIRECTORY, { notices: [LEADER], past: "has-founded" })).toMatchObject(joinStep(1n));
+      expect(nextStepWithAdvice(node, UNUSED_DIRECTORY, { notices: [LEADER], past: "has-run" })).toMatchObject({
         reason: { kind: "has-run-before", memberId: 1n },
         remedy: { id: "1" },
       });
@@ -144,10 +144,10 @@ describe("an empty member that a person has added", () => {
     it.each([
       [undefined, queryStep("dryRun", { request: { id: 77n, requestedRole: "return", clusterId: 8n } })],
       [{ kind: "granted" }, STORES_NEW_ID],
-      [{ kind: "refused" }, joinsAs(1n)],
-      [{ kind: "expired" }, joinsAs(1n)],
+      [{ kind: "refused" }, joinStep(1n)],
+      [{ kind: "expired" }, joinStep(1n)],
     ])("with --auto-heal asks the leader whether it has had a later id: %j", (dryRun, expected) => {
-      expect(next(healing, UNUSED, { notices: [FOLLOWER, LEADER], past: "never-ran", dryRun })).toMatchObject(
+      expect(decideNext(healing, UNUSED_DIRECTORY, { notices: [FOLLOWER, LEADER], past: "never-ran", dryRun })).toMatchObject(
         expected,
       );
     });
@@ -159,29 +159,29 @@ describe("an empty raft-node that a person has added", () => {
     whenEmpty: "added",
     hasOwnBroker: false,
     isSeparateNode: true,
-    givenIds: { memberId: 3n, clusterId: 8n },
+    explicitIds: { memberId: 3n, clusterId: 8n },
   } as const;
   const leaderless = { ...LEADER, leader: undefined };
   const begins = { kind: "write", record: { identity: { memberId: 3n }, lineage: LINEAGE } };
 
   it.each<readonly [string, boolean, Partial<QueryResponses>, object]>([
     ["waits while no member tells it the mark", false, {}, { kind: "wait" }],
-    ["begins if nobody knows its past", false, { notices: [LEADER], past: "unknown" }, begins],
-    ["ends if it has run before", false, { notices: [LEADER], past: "has-run" }, { kind: "refuse" }],
+    ["begins if nobody knows its past", false, { notices: [LEADER], runHistory: "unknown" }, begins],
+    ["ends if it has run before", false, { notices: [LEADER], runHistory: "has-run" }, { kind: "refuse" }],
     [
       "ends if it was a founder in another directory",
       false,
-      { notices: [leaderless, LEADER], past: "has-founded" },
+      { notices: [leaderless, LEADER], runHistory: "has-founded" },
       { kind: "refuse" },
     ],
-    ["begins if the majority needs it", true, { notices: [leaderless], past: "never-ran" }, begins],
+    ["begins if the majority needs it", true, { notices: [leaderless], runHistory: "never-ran" }, begins],
     [
       "waits for a leader if nobody knows its past",
       true,
-      { notices: [leaderless], past: "unknown" },
+      { notices: [leaderless], runHistory: "unknown" },
       { kind: "wait" },
     ],
   ])("%s", (_, autoHeal, heard, step) => {
-    expect(next({ ...flags, autoHeal }, UNUSED, heard)).toMatchObject(step);
+    expect(decideNext({ ...flags, autoHeal }, UNUSED_DIRECTORY, heard)).toMatchObject(step);
   });
 });

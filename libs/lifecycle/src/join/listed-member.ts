@@ -11,12 +11,12 @@ import { isAtRenamedBrokers, isClusterRecovered, isFromLeader, isOfCluster } fro
 import type { Identity } from "../record";
 import { ask, refuse, wait, type Step } from "../step";
 import { requestAdmission, joinUnderNewId } from "./admission";
-import { firstRun } from "./first-run";
+import { startFirstRun } from "./first-run";
 
 /** Decides for a member or a raft-node that an operator has added. */
 export function joinAsAdded(input: StartInput): Step {
   if (!input.flags.isSeparateNode) return joinByPeerUrls(input);
-  const ids = input.flags.givenIds ?? input.directory.record.identity;
+  const ids = input.flags.explicitIds ?? input.directory.record.identity;
   return ids === undefined ? findOwnId(input) : joinById(input, ids);
 }
 
@@ -27,15 +27,15 @@ function joinByPeerUrls(input: StartInput): Step {
   if (list === undefined) return wait({ kind: "member-id-unknown" });
   if ("kind" in list) return list;
   const self = list.members.find(isSelf);
-  if (self === undefined || hasRun(self)) return healOrRefuse(input, self?.id);
-  return firstRun(input, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
+  if (self === undefined || hasEverStarted(self)) return healOrRefuse(input, self?.id);
+  return startFirstRun(input, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
 }
 
 /** Joins a raft-node that knows its ids, after asking its peers whether it has run before. */
 function joinById(input: StartInput, { memberId, clusterId }: Pick<Identity, "memberId" | "clusterId">): Step {
   const { flags, directory, responses, randomIds } = input;
-  const { notices, past: runHistory } = responses;
-  const keepId = (): Step => firstRun(input, { memberId, clusterId, origin: "joined" });
+  const { notices, runHistory } = responses;
+  const keepId = (): Step => startFirstRun(input, { memberId, clusterId, origin: "joined" });
   // An interrupted first start resumes, unless the member has since run in another directory, such as the mount point of this one.
   const isResumed = directory.record.identity !== undefined;
   if (notices === undefined) return ask({ about: "notices" });
@@ -66,9 +66,9 @@ function joinById(input: StartInput, { memberId, clusterId }: Pick<Identity, "me
 /** Finds the id of a raft-node without `--member-id` in the member list: as an initial member, or by the peer URL of `member add`. */
 export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
   const { flags, responses } = input;
-  const { notices, reports, past: runHistory } = responses;
+  const { notices, reports, runHistory } = responses;
   if (notices === undefined) return ask({ about: "notices" });
-  if (reports === undefined) return ask({ about: "reports", known: notices.map(({ sender }) => sender) });
+  if (reports === undefined) return ask({ about: "reports", requiredIds: notices.map(({ sender }) => sender) });
   // The notices leave out a cluster that a failover has replaced.
   const list = newestReport(
     reports.filter(({ clusterId }) => notices.some((notice) => isOfCluster(notice, { clusterId }))),
@@ -136,12 +136,12 @@ export function reportForAwaitedVoter(
   const responding = voters.filter(({ id }) => reports.some(({ memberId }) => memberId === id));
   const majority = majorityOf(voters.length);
   if (responding.includes(self) || responding.length >= majority) return undefined;
-  const expectedVoters = voters.filter((voter) => voter === self || !hasRun(voter));
+  const expectedVoters = voters.filter((voter) => voter === self || !hasEverStarted(voter));
   return new Set([...responding, ...expectedVoters]).size >= majority ? newest : undefined;
 }
 
 /** Whether a listed member has ever started. A member publishes its client URLs at its first start. */
-export function hasRun({ clientUrls }: ListedMember): boolean {
+export function hasEverStarted({ clientUrls }: ListedMember): boolean {
   return clientUrls.length > 0;
 }
 

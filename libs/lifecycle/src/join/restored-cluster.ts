@@ -6,7 +6,7 @@
 import type { StartInput, ListedMember } from "../facts";
 import { isOfCluster } from "../observations";
 import { ask, type Step } from "../step";
-import { firstRun } from "./first-run";
+import { startFirstRun } from "./first-run";
 import { hasOwnUrls, newestReport } from "./listed-member";
 
 /**
@@ -17,14 +17,14 @@ import { hasOwnUrls, newestReport } from "./listed-member";
  */
 export function joinRestoredCluster(input: StartInput, ownId: bigint | undefined): Step | undefined {
   const { flags, responses } = input;
-  const { notices = [], reports, past: runHistory } = responses;
+  const { notices = [], reports, runHistory } = responses;
   // Of two clusters, only one with a leader gets members.
   const { lineage } = notices.find(({ leader }) => leader !== undefined) ?? notices[0] ?? {};
   if (lineage?.origin === undefined) return undefined;
   const { clusterId } = lineage;
-  if (clusterId !== (flags.givenIds?.clusterId ?? clusterId)) return undefined;
+  if (clusterId !== (flags.explicitIds?.clusterId ?? clusterId)) return undefined;
   const peerIds = notices.filter((notice) => isOfCluster(notice, lineage)).map(({ sender }) => sender);
-  if (reports === undefined) return ask({ about: "reports", known: notices.map(({ sender }) => sender) });
+  if (reports === undefined) return ask({ about: "reports", requiredIds: notices.map(({ sender }) => sender) });
   const isSelf = (member: ListedMember): boolean =>
     ownId === undefined
       ? member.name === flags.name && (flags.isSeparateNode || hasOwnUrls(input, member))
@@ -34,6 +34,6 @@ export function joinRestoredCluster(input: StartInput, ownId: bigint | undefined
   if (runHistory === undefined)
     return ask({ about: "past", self: self.id, peerIds, clusterIdentity: { clusterId, mark: lineage.mark } });
   return runHistory === "never-ran"
-    ? firstRun(input, { memberId: self.id, clusterId, origin: "joined" })
+    ? startFirstRun(input, { memberId: self.id, clusterId, origin: "joined" })
     : undefined;
 }

@@ -1,1 +1,1 @@
-export { hasIgnoredReplacement, isRenamedOnAdvice } from "./unmarked-takeover";
+export { hasIgnoredReplacement, wasRenamedByOperator } from "./unmarked-takeover";

@@ -5,11 +5,11 @@ import { compareLogEnds, type LogEnd } from "@quorate/lineage";
  * Whether `member` is missing because its operator has chosen the data of Quorate. Those builds said to rename it, after etcd had run again.
  * The renamed directory then has a longer log than the takeover saw.
  */
-export function isRenamedOnAdvice(takeover: {
-  readonly taken: LogEnd | undefined;
+export function wasRenamedByOperator(takeover: {
+  readonly logEndAtTakeover: LogEnd | undefined;
   readonly markedLogEnds: readonly LogEnd[];
 }): boolean {
-  const { taken: logEndAtTakeover, markedLogEnds } = takeover;
+  const { logEndAtTakeover, markedLogEnds } = takeover;
   return logEndAtTakeover !== undefined && markedLogEnds.some((last) => compareLogEnds(last, logEndAtTakeover) > 0);
 }
 
@@ -18,9 +18,9 @@ export function isRenamedOnAdvice(takeover: {
  * drop all writes since.
  */
 export function hasIgnoredReplacement(
-  directory: { readonly memberDirAddedAt: number; readonly stored: object | undefined },
-  takeover: { readonly hasTrueTimes: boolean; readonly lastRanAt: number },
+  directory: { readonly memberDirAddedAt: number; readonly storedIdentity: object | undefined },
+  takeover: { readonly hasOriginalTimes: boolean; readonly lastRanAt: number },
 ): boolean {
   // `quorate restore` of a whole directory brings `member.json`, too.
-  return takeover.hasTrueTimes && takeover.lastRanAt > directory.memberDirAddedAt && directory.stored === undefined;
+  return takeover.hasOriginalTimes && takeover.lastRanAt > directory.memberDirAddedAt && directory.storedIdentity === undefined;
 }

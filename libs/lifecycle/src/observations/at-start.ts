@@ -1,37 +1,37 @@
 // What a starting member can observe of other clusters. A function that returns a `HostQuery` needs that query's response first.
 import { findAncestor, ANCESTORS_MAX, supersedes, type Lineage } from "@quorate/lineage";
-import type { StartInput, Question } from "../facts";
+import type { StartInput, HostQuery } from "../facts";
 import { lineageOf, vacatedUrls, type Identity } from "../record";
 import { successfulProbes, withoutOriginals } from "./greetings";
-import { isBinding, toForeignMembers, successorsAmong, type Successor } from "./successors";
+import { mustReactTo, toForeignMembers, selectSuccessors, type Successor } from "./successors";
 
 /** Returns the members of clusters that have replaced this member's cluster. The one that decides comes first. */
-export function findSuccessors(input: StartInput, identity: Identity): Successor[] | Question {
+export function findSuccessors(input: StartInput, identity: Identity): Successor[] | HostQuery {
   const { flags, directory, responses } = input;
   const { record } = directory;
   const own = lineageOf(record, identity.clusterId);
   if (!flags.hasOwnBroker)
-    return successorsAmong(record.notedSuccessor ? [{ lineage: record.notedSuccessor, where: "" }] : [], own);
+    return selectSuccessors(record.notedSuccessor ? [{ lineage: record.notedSuccessor, where: "" }] : [], own);
   if (responses.serverInfos === undefined) return serverInfoQuery(input, identity);
   const sightings = toForeignMembers(withoutOriginals(successfulProbes(responses.serverInfos), record.addresses));
-  return successorsAmong(sightings, own).filter((successor) => isBinding(successor, record, own));
+  return selectSuccessors(sightings, own).filter((successor) => mustReactTo(successor, record, own));
 }
 
 /** Returns the query for the server info at each peer URL that this member knows. */
-export function serverInfoQuery(input: StartInput, identity: Identity): Question {
+export function serverInfoQuery(input: StartInput, identity: Identity): HostQuery {
   return { about: "greetings", urls: knownUrls(input, identity), purpose: "check" };
 }
 
 /** Whether any listed peer runs in a cluster that names this member's cluster as replaced. */
-export function hasSuccessorAtPeers({ flags, directory, responses }: StartInput, identity: Identity): boolean | Question {
+export function hasSuccessorAtPeers({ flags, directory, responses }: StartInput, identity: Identity): boolean | HostQuery {
   if (!flags.hasOwnBroker) return false;
   if (responses.serverInfos === undefined) return { about: "greetings", urls: identity.peers, purpose: "check" };
   const own = lineageOf(directory.record, identity.clusterId);
-  return successorsAmong(toForeignMembers(successfulProbes(responses.serverInfos)), own).length > 0;
+  return selectSuccessors(toForeignMembers(successfulProbes(responses.serverInfos)), own).length > 0;
 }
 
 /** Returns the address at which this very member already runs, if this data directory is a clone. Two brokers of one name don't connect, so only a probe finds the original, and only before this process listens itself. */
-export function findRunningOriginal(input: StartInput, identity: Identity): string | undefined | Question {
+export function findRunningOriginal(input: StartInput, identity: Identity): string | undefined | HostQuery {
   const { flags, directory, responses, network } = input;
   if (!flags.hasOwnBroker || network !== undefined) return undefined;
   const ownUrls = [...flags.peerUrls, ...(directory.record.addresses.own ?? [])];
@@ -84,12 +84,12 @@ export function withoutReplacedClusters(input: StartInput): StartInput {
   if (successor === undefined) return current;
   // If the data belong to a successor, `--force-new-cluster` is a leftover. Obeying it would skip the checks of a normal start, and the member would restart for ever.
   const forceNewCluster = flags.forceNewCluster && directory.record.membership.state !== "active";
-  const explicitIds = { ...flags.givenIds!, clusterId: successor.clusterId };
-  return { ...current, flags: { ...flags, forceNewCluster, givenIds: explicitIds } };
+  const explicitIds = { ...flags.explicitIds!, clusterId: successor.clusterId };
+  return { ...current, flags: { ...flags, forceNewCluster, explicitIds } };
 }
 
 function findSuccessorOfExplicitId({ flags, directory: { record }, responses }: StartInput): Lineage | undefined {
-  const { givenIds: explicitIds, forceNewCluster } = flags;
+  const { explicitIds, forceNewCluster } = flags;
   if (explicitIds === undefined) return undefined;
   const replacesExplicitId = (lineage: Lineage | undefined): boolean =>
     lineage !== undefined && findAncestor(lineage, explicitIds) !== undefined;
@@ -110,5 +110,5 @@ function isSuperseded(lineage: Lineage | undefined, { responses: { notices = [] 
 
 function knownUrls({ flags, directory }: StartInput, { peers }: Identity): string[] {
   const { addresses } = directory.record;
-  return [...peers, ...flags.givenPeers, ...(addresses.formerPeers ?? []), ...vacatedUrls(addresses)];
+  return [...peers, ...flags.seedPeerUrls, ...(addresses.formerPeers ?? []), ...vacatedUrls(addresses)];
 }

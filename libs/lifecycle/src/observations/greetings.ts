@@ -32,7 +32,7 @@ export function findOriginal(
  *
  * @param listed The listed addresses of its peers. A member at any other address may have joined the original after the clone was made.
  */
-export function safeUrls(
+export function safeUrlsToDial(
   listed: readonly string[],
   serverInfos: readonly PeerServerInfo[],
   addresses: Addresses,

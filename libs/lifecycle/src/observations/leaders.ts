@@ -1,5 +1,5 @@
 import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
-import type { Notice } from "../facts";
+import type { PeerLeaderNotice } from "../facts";
 
 /** Why there is no leader to ask. */
 export type NoLeader =
@@ -8,13 +8,13 @@ export type NoLeader =
 
 /** Whether a notice may come from a member of this cluster. */
 export function isOfCluster(
-  { lineage }: Pick<Notice, "lineage">,
+  { lineage }: Pick<PeerLeaderNotice, "lineage">,
   clusterIdentity: ClusterIdentity | undefined,
 ): boolean {
   return lineage === undefined || clusterIdentity === undefined || isSameCluster(lineage, clusterIdentity);
 }
 
-export function isFromLeader({ sender, leader }: Notice): boolean {
+export function isFromLeader({ sender, leader }: PeerLeaderNotice): boolean {
   return sender === leader;
 }
 
@@ -24,9 +24,9 @@ export function isFromLeader({ sender, leader }: Notice): boolean {
  * @param clusterIdentity The requester's cluster. If `undefined`, it takes whatever cluster runs, if only one has a leader.
  */
 export function findLeader(
-  notices: readonly Notice[],
+  notices: readonly PeerLeaderNotice[],
   clusterIdentity: ClusterIdentity | undefined,
-): { readonly kind: "leader"; readonly notice: Notice } | NoLeader {
+): { readonly kind: "leader"; readonly notice: PeerLeaderNotice } | NoLeader {
   const ownNotices = notices.filter((notice) => isOfCluster(notice, clusterIdentity));
   const leaders = ownNotices.filter(isFromLeader).sort((a, b) => b.term - a.term);
   const [newest] = leaders;

@@ -1,11 +1,11 @@
 import type { RecoveryId } from "@quorate/lineage";
-import type { Notice, OtherCluster, ReviewInput, RunningMember } from "../facts";
-import type { Vacated } from "../record";
+import type { PeerLeaderNotice, OtherCluster, ReviewInput, RunningMember } from "../facts";
+import type { VacatedAddress } from "../record";
 import { isFromLeader, isOfCluster } from "./leaders";
 
 /** What the other members of this member's cluster report. Some of them may reach a cluster that this member can't. */
-export interface Peers {
-  readonly includeLeader: boolean;
+export interface PeerObservations {
+  readonly hasLeader: boolean;
   /** Whether none of the peers knows of a client write since the recovery. */
   readonly areUnused: boolean;
   /** The recovery because of which one of the peers is fenced. */
@@ -20,14 +20,14 @@ export interface Peers {
 export interface AddressAnnouncement {
   readonly sender: bigint;
   readonly peerUrls?: readonly string[] | undefined;
-  readonly vacated?: readonly Vacated[] | undefined;
+  readonly vacated?: readonly VacatedAddress[] | undefined;
 }
 
-export function observePeers(input: ReviewInput): Peers {
+export function observePeers(input: ReviewInput): PeerObservations {
   const notices = peerNotices(input);
   const fenced = notices.find(({ sideReport }) => sideReport?.state === "fenced")?.sideReport;
   return {
-    includeLeader: notices.some(isFromLeader),
+    hasLeader: notices.some(isFromLeader),
     areUnused: notices.every(({ isUnused }) => isUnused === true),
     fencedBy: fenced && { clusterId: fenced.about, orderedAt: fenced.orderedAt },
     outlived: notices.flatMap(({ lineage }) => lineage?.outlived ?? []),
@@ -36,7 +36,7 @@ export function observePeers(input: ReviewInput): Peers {
   };
 }
 
-export function peerNotices({ responses: { notices = [] }, lineage, memberId }: ReviewInput): Notice[] {
+export function peerNotices({ responses: { notices = [] }, lineage, memberId }: ReviewInput): PeerLeaderNotice[] {
   return notices.filter((notice) => notice.sender !== memberId && isOfCluster(notice, lineage));
 }
 

@@ -5,34 +5,34 @@
 import { hexId } from "@quorate/base";
 import { supersedes, type Lineage } from "@quorate/lineage";
 import { RESTORED_TERM } from "../data-directory";
-import type { Notice, RestoredSide, ReviewInput, RunningMember } from "../facts";
+import type { PeerLeaderNotice, RestoredSide, ReviewInput, RunningMember } from "../facts";
 import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
 
 /** Whether a restore has made this member's cluster, and no leader has appended to its log yet. */
-export function isUnledRestore({ lineage, own }: Pick<RunningMember, "lineage" | "own">): boolean {
+export function isFreshRestore({ lineage, ownStatus: own }: Pick<RunningMember, "lineage" | "ownStatus">): boolean {
   return lineage.origin !== undefined && own.lastIndex <= (lineage.restoredIndex ?? -1);
 }
 
-/** Like {@link isUnledRestore}, for another member. */
-function isFromFreshRestore({ lineage, term }: Notice): boolean {
+/** Like {@link isFreshRestore}, for another member. */
+function isFromFreshRestore({ lineage, term }: PeerLeaderNotice): boolean {
   return lineage?.origin !== undefined && term <= RESTORED_TERM;
 }
 
 /** Whether these members were restored to different points, and none of those clusters has had a leader. */
-export function areRestoredApart(notices: readonly Notice[]): boolean {
+export function haveDifferentRestorePoints(notices: readonly PeerLeaderNotice[]): boolean {
   return notices.every(isFromFreshRestore) && notices.some((notice) => !isOfCluster(notice, notices[0]!.lineage));
 }
 
 /** Returns the last notices of the members that a restore has put into another cluster than this one. */
-export function otherRestores(input: ReviewInput): Notice[] {
+export function findOtherRestores(input: ReviewInput): PeerLeaderNotice[] {
   const { lineage, members, responses } = input;
   const { notices = [] } = responses;
   const running = notices.filter(
     (notice) =>
       !isOfCluster(notice, lineage) &&
       !supersedes(lineage, notice.lineage!) &&
-      (isFromFreshRestore(notice) || isUnledRestore(input)),
+      (isFromFreshRestore(notice) || isFreshRestore(input)),
   );
   // Stopping such a member doesn't resolve the conflict. It counts until it joins this cluster, or is removed.
   const stopped = (input.otherRestores ?? []).filter(
@@ -49,7 +49,7 @@ export function otherRestores(input: ReviewInput): Notice[] {
  *
  * @param others The result of {@link findOtherRestores}.
  */
-export function restoredSides(input: ReviewInput, others: readonly Notice[]): RestoredSide[] {
+export function groupByRestorePoint(input: ReviewInput, others: readonly PeerLeaderNotice[]): RestoredSide[] {
   const { flags, lineage } = input;
   const own = [flags, ...peerNotices(input)].map(({ name }) => ({ name, lineage }));
   const all: { readonly name: string; readonly lineage?: Lineage | undefined }[] = [...own, ...others];

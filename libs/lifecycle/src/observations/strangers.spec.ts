@@ -1,4 +1,4 @@
-import { activeWith, OWN_LINEAGE, reviewed } from "../../testing/running-member";
+import { activeRecordWith, OWN_LINEAGE, runReview } from "../../testing/running-member";
 import { serverInfo } from "../../testing/starting-member";
 
 describe("a forced member", () => {
@@ -10,7 +10,7 @@ describe("a forced member", () => {
     [1, ["m2"], true],
   ])("of %i initial members takes %p for a minority: %p", (initialMembers, names, mayBeIdle) => {
     const serverInfos = names.map((name) => serverInfo(name));
-    expect(reviewed({ responses: { serverInfos } }, initialMembers).otherCluster).toMatchObject({ mayBeIdle });
+    expect(runReview({ responses: { serverInfos } }, initialMembers).otherCluster).toMatchObject({ mayBeIdle });
   });
 
   it.each([
@@ -18,21 +18,21 @@ describe("a forced member", () => {
     [["m2", "m3", "m4"], false],
   ])("counts %p among the voters that it has left, whatever its flags say", (names, mayBeIdle) => {
     const voters = [1, 2, 3, 4, 5].map((n) => ({ name: `m${n}`, peerUrls: [] }));
-    const record = activeWith({ forcedFrom: { clusterId: 7n, voters } });
+    const record = activeRecordWith({ forcedFrom: { clusterId: 7n, voters } });
     const serverInfos = names.map((name) => serverInfo(name, { brokerCluster: "c~7" }));
-    expect(reviewed({ record, responses: { serverInfos } }, 1).otherCluster).toMatchObject({ mayBeIdle });
+    expect(runReview({ record, responses: { serverInfos } }, 1).otherCluster).toMatchObject({ mayBeIdle });
   });
 
   it("ignores a cluster with another name", () => {
     const serverInfos = [serverInfo("m2", { cluster: "d", brokerCluster: "d" })];
-    expect(reviewed({ responses: { serverInfos } })).toEqual({ meetsOtherBrokers: false, changes: [] });
+    expect(runReview({ responses: { serverInfos } })).toEqual({ seesOtherBrokers: false, changes: [] });
   });
 });
 
 describe("a running member", () => {
   it("takes a forced cluster that calls for one with a leader, after eight seconds", () => {
     const callers = ["c~9", "c~5"].map((brokerCluster) => ({ cluster: "c", brokerCluster }));
-    expect(reviewed({ responses: { callers }, metMs: 8000 }).rival).toEqual({
+    expect(runReview({ responses: { callers }, otherBrokersSeenMs: 8000 }).rival).toEqual({
       url: "the brokers named c~5",
       isSuccessor: false,
       isUnrelated: true,
@@ -42,29 +42,29 @@ describe("a running member", () => {
 
   it("takes a single member of a cluster that it has replaced for one with a leader", () => {
     const lineage = { clusterId: 9n, ancestors: [{ clusterId: 7n }, { clusterId: 4n }] };
-    expect(reviewed({ lineage, responses: { serverInfos: [serverInfo("m2")] } }).rival).toMatchObject({
+    expect(runReview({ lineage, responses: { serverInfos: [serverInfo("m2")] } }).rival).toMatchObject({
       isUnrelated: false,
     });
     const other = serverInfo("m2", { brokerCluster: "c~5" });
-    expect(reviewed({ lineage, responses: { serverInfos: [other] } }).rival).toMatchObject({ isUnrelated: true });
+    expect(runReview({ lineage, responses: { serverInfos: [other] } }).rival).toMatchObject({ isUnrelated: true });
   });
 
   it("stays ready after a restore beside one member of a cluster that was recovered before", () => {
     const serverInfos = [serverInfo("m3", { brokerCluster: "c~5", ancestors: [{ clusterId: 4n }] })];
     const met = (restoredIndex?: number) =>
-      reviewed({ lineage: { ...OWN_LINEAGE, restoredIndex }, responses: { serverInfos } });
+      runReview({ lineage: { ...OWN_LINEAGE, restoredIndex }, responses: { serverInfos } });
     expect([met(7).otherCluster?.mayBeIdle, met().otherCluster?.mayBeIdle]).toEqual([true, false]);
   });
 
   it("counts the voters that it has left only for their own cluster", () => {
     const voters = ["m1", "m2", "m3"].map((name) => ({ name, peerUrls: [] }));
-    const record = activeWith({ forcedFrom: { clusterId: 7n, voters } });
+    const record = activeRecordWith({ forcedFrom: { clusterId: 7n, voters } });
     const serverInfos = [serverInfo("m2", { brokerCluster: "c~5" })];
-    expect(reviewed({ record, responses: { serverInfos } }).otherCluster).toMatchObject({ mayBeIdle: false });
+    expect(runReview({ record, responses: { serverInfos } }).otherCluster).toMatchObject({ mayBeIdle: false });
   });
 
   it("reports a clone that has called, and stays ready", () => {
-    expect(reviewed({ isCalledByClone: true }).otherCluster).toMatchObject({
+    expect(runReview({ isDialedByClone: true }).otherCluster).toMatchObject({
       twin: "copy",
       isSuccessor: false,
       isUnrelated: true,

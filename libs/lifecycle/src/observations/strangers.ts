@@ -6,7 +6,7 @@ import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
 
 /** Another cluster of the same name that is no successor of this one. `where` is the peer URL or the name of one of its members. */
-export type Stranger =
+export type ForeignCluster =
   /** A cluster that this one has replaced. If it `yields`, it will join this one or be fenced. Otherwise it has kept serving. */
   | { readonly kind: "predecessor"; readonly where: string; readonly yields: boolean }
   /** Neither cluster has replaced the other. That includes the members that `--force-new-cluster` or a restore has left behind. */
@@ -16,10 +16,10 @@ export type Stranger =
   | { readonly kind: "clone" };
 
 /** Returns another cluster whose leader notices arrive on this member's brokers. */
-export function strangerOnSameBrokers({
+export function foreignClusterOnSameBrokers({
   responses: { notices = [] },
   lineage,
-}: ReviewInput): Stranger | undefined {
+}: ReviewInput): ForeignCluster | undefined {
   const others = notices.filter(
     (notice) => !isOfCluster(notice, lineage) && !supersedes(lineage, notice.lineage!),
   );
@@ -29,7 +29,7 @@ export function strangerOnSameBrokers({
 }
 
 /** Returns a cluster whose brokers aren't connected to this member's. */
-export function strangerOnOtherBrokers(input: ReviewInput): Stranger | undefined {
+export function foreignClusterOnOtherBrokers(input: ReviewInput): ForeignCluster | undefined {
   const { flags, cluster, lineage, record, responses } = input;
   const ownBrokers = flags.brokerClusterName(cluster, lineage.clusterId);
   const isOther = (brokers: BrokerName): boolean => brokers.cluster === cluster && brokers.brokerCluster !== ownBrokers;
@@ -41,7 +41,7 @@ export function strangerOnOtherBrokers(input: ReviewInput): Stranger | undefined
     return classifyForeignCluster(input, caller, `the brokers named ${caller.brokerCluster}`, running);
   const original = findOriginal(serverInfos, record.addresses, ownBrokers);
   if (original !== undefined) return { kind: "original", where: original };
-  return input.isCalledByClone === true ? { kind: "clone" } : undefined;
+  return input.isDialedByClone === true ? { kind: "clone" } : undefined;
 }
 
 /**
@@ -54,7 +54,7 @@ function classifyForeignCluster(
   name: BrokerName,
   where: string,
   running: readonly PeerServerInfo[],
-): Stranger {
+): ForeignCluster {
   const { flags, cluster, lineage, record } = input;
   const isThatCluster = (clusterId: bigint): boolean =>
     flags.brokerClusterName(cluster, clusterId) === name.brokerCluster;

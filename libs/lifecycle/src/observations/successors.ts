@@ -6,7 +6,7 @@ import {
   isSameCluster,
   isSourceOf,
   recoveryConfirmedAt,
-  rankedBy,
+  sortTopologically,
   recoveryIdOf,
   findReplacement,
   supersedes,
@@ -19,7 +19,7 @@ import type { MemberRecord, OtherSide } from "../record";
 import { parseClusterIdSuffix } from "./greetings";
 
 /** A member of another cluster that this member has detected. */
-export interface Sighting {
+export interface ForeignMember {
   readonly lineage: Lineage;
   /** Its peer URL, or on shared brokers its name. */
   readonly where: string;
@@ -28,10 +28,10 @@ export interface Sighting {
 }
 
 /** A member of a cluster that the operator has put in the place of this one. */
-export interface Successor extends Sighting {
+export interface Successor extends ForeignMember {
   readonly recovery: OtherSide;
   /** The operator has given up this cluster's writes up to this time. `undefined` if an early build recorded no time. */
-  readonly confirmedUntil: number | undefined;
+  readonly lossConfirmedUntil: number | undefined;
   /** The last entry of this cluster's log that the successor has, if that is known. */
   readonly fork: Fork | undefined;
   /** Whether the successor's log continues this cluster's log, so that a member can follow it with its data. */
@@ -45,10 +45,10 @@ export interface Successor extends Sighting {
    */
   readonly beganWith: "predecessor-log" | "common-ancestor" | "unknown";
   /** Whether the recovery may have meant another cluster with the same id, because it knew this one only by its id, or from a backup. */
-  readonly mayMeanOther: boolean;
+  readonly mayTargetOtherCluster: boolean;
 }
 
-export function toForeignMembers(serverInfos: readonly PeerServerInfo[]): Sighting[] {
+export function toForeignMembers(serverInfos: readonly PeerServerInfo[]): ForeignMember[] {
   return serverInfos.map((serverInfo) => ({
     lineage: { clusterId: parseClusterIdSuffix(serverInfo) ?? 0n, ancestors: serverInfo.ancestors },
     where: serverInfo.url,
@@ -57,7 +57,7 @@ export function toForeignMembers(serverInfos: readonly PeerServerInfo[]): Sighti
 }
 
 /** Returns the members whose cluster replaces `own`. The newest cluster comes first, and within it the member that knows the latest recovery intent. Clusters that `own` has outlived come last, or they would hide an intent to which it has yet to react. */
-export function successorsAmong(members: readonly Sighting[], own: Lineage): Successor[] {
+export function selectSuccessors(members: readonly ForeignMember[], own: Lineage): Successor[] {
   const successors = members
     .flatMap((member) => {
       const replaced = findReplacement(member.lineage, own);
@@ -66,16 +66,16 @@ export function successorsAmong(members: readonly Sighting[], own: Lineage): Suc
     .sort(
       (a, b) =>
         Number(a.fork === undefined) - Number(b.fork === undefined) ||
-        (b.confirmedUntil ?? 0) - (a.confirmedUntil ?? 0) ||
+        (b.lossConfirmedUntil ?? 0) - (a.lossConfirmedUntil ?? 0) ||
         recoveryConfirmedAt(b.lineage) - recoveryConfirmedAt(a.lineage),
     );
-  return rankedBy(successors, (one, other) => supersedes(one.lineage, other.lineage)).sort(
+  return sortTopologically(successors, (one, other) => supersedes(one.lineage, other.lineage)).sort(
     (a, b) => Number(hasOutlived(own, a.lineage)) - Number(hasOutlived(own, b.lineage)),
   );
 }
 
 /** Whether a cluster must react to this successor. A cluster that was restored on purpose need not, if the recovery may have meant another cluster. */
-export function isBinding({ mayMeanOther: mayTargetOtherCluster }: Successor, { etcdRestore }: MemberRecord, own: Lineage): boolean {
+export function mustReactTo({ mayTargetOtherCluster }: Successor, { etcdRestore }: MemberRecord, own: Lineage): boolean {
   return !mayTargetOtherCluster || etcdRestore.revivedClusterId !== own.clusterId;
 }
 
@@ -84,18 +84,18 @@ export function isBinding({ mayMeanOther: mayTargetOtherCluster }: Successor, { 
  *
  * @param replaced What the successor's lineage says about `own`.
  */
-function toSuccessor(member: Sighting, replaced: Ancestor, own: Lineage): Successor {
+function toSuccessor(member: ForeignMember, replaced: Ancestor, own: Lineage): Successor {
   const { lineage } = member;
   return {
     ...member,
     recovery: { ...recoveryIdOf(lineage), nextRevision: lineage.ancestors[0]?.nextRevision },
-    confirmedUntil: replaced.replacedAt,
+    lossConfirmedUntil: replaced.replacedAt,
     fork: replaced.fork,
     // A later recovery may have restored a copy, and so have begun a new log.
     continuesLog: isSourceOf(lineage, replaced) && continuesLog(replaced),
     isFailover: replaced.isFailover === true,
     beganWith: classifyInitialData(lineage, replaced, own),
-    mayMeanOther: replaced.mark === ANY_MARK || !continuesLog(replaced),
+    mayTargetOtherCluster: replaced.mark === ANY_MARK || !continuesLog(replaced),
   };
 }
 

@@ -1,18 +1,18 @@
 import { findAncestor, isSameCluster } from "@quorate/lineage";
-import type { InitialMemberResponse, FoundCopy, ReviewInput } from "../facts";
+import type { InitialMemberResponse, MemberWithData, ReviewInput } from "../facts";
 
 /** The other voters of a leaderless member, grouped by their responses. */
-export interface Voters {
+export interface VoterObservations {
   /** The voters that have data of this cluster. */
-  readonly copies: readonly FoundCopy[];
+  readonly copies: readonly MemberWithData[];
   /** The voters that belong to a cluster of the same name that began without this member's data. */
-  readonly inOtherCluster: readonly FoundCopy[];
+  readonly inOtherCluster: readonly MemberWithData[];
   /** The voters that have lost their disks, and wait. */
   readonly empty: readonly string[];
   readonly unresponsive: readonly string[];
 }
 
-export function observeVoters(input: ReviewInput): Voters {
+export function observeVoters(input: ReviewInput): VoterObservations {
   const { initialMembers = [] } = input.responses;
   const started = initialMembers.flatMap(({ id, name, response }) =>
     response?.kind === "begun"

@@ -1,23 +1,23 @@
 import type { OtherCluster, ReviewInput, SideReport } from "../facts";
 import { mayBeClone } from "../record";
-import { successfulProbes, safeUrls, withoutOriginals } from "./greetings";
-import { listedUrls, observePeers, type Peers } from "./peers";
-import { strangerOnOtherBrokers, strangerOnSameBrokers, type Stranger } from "./strangers";
-import { isBinding, toForeignMembers, successorsAmong, type Sighting, type Successor } from "./successors";
-import { observeVoters, type Voters } from "./voters";
+import { successfulProbes, safeUrlsToDial, withoutOriginals } from "./greetings";
+import { listedUrls, observePeers, type PeerObservations } from "./peers";
+import { foreignClusterOnOtherBrokers, foreignClusterOnSameBrokers, type ForeignCluster } from "./strangers";
+import { mustReactTo, toForeignMembers, selectSuccessors, type ForeignMember, type Successor } from "./successors";
+import { observeVoters, type VoterObservations } from "./voters";
 
 /** What a running member observes in one review. It has the same form for embedded and for shared brokers. */
 export interface Observations {
-  readonly peers: Peers;
-  readonly voters: Voters;
+  readonly peers: PeerObservations;
+  readonly voters: VoterObservations;
   /** The members of clusters that have replaced this one. The one that decides comes first. */
   readonly successors: readonly Successor[];
   /** A successor that this cluster need not react to, because it was restored on purpose. */
   readonly ignoredSuccessor: Successor | undefined;
   /** What other clusters report about this one. */
   readonly reports: readonly ReceivedSideReport[];
-  readonly onSameBrokers: Stranger | undefined;
-  readonly onOtherBrokers: Stranger | undefined;
+  readonly onSameBrokers: ForeignCluster | undefined;
+  readonly onOtherBrokers: ForeignCluster | undefined;
   /** An unrelated cluster that a peer has detected. The other side of a split brain doesn't count, although a peer that hasn't received its report yet takes it for unrelated. */
   readonly thirdCluster: OtherCluster | undefined;
   /** The addresses at which this member's own broker answers. */
@@ -42,21 +42,21 @@ export function observe(input: ReviewInput): Observations {
   const { flags, cluster, record, lineage, responses } = input;
   const serverInfos = successfulProbes(responses.serverInfos);
   const peers = observePeers(input);
-  const successors = successorsAmong(visibleMembers(input), lineage);
+  const successors = selectSuccessors(visibleMembers(input), lineage);
   const reports = collectSideReports(input);
   const isReporter = ({ url }: OtherCluster): boolean => reports.some(({ urls }) => urls.includes(url));
   return {
     peers,
     voters: observeVoters(input),
-    successors: successors.filter((successor) => isBinding(successor, record, lineage)),
-    ignoredSuccessor: successors.find((successor) => !isBinding(successor, record, lineage)),
+    successors: successors.filter((successor) => mustReactTo(successor, record, lineage)),
+    ignoredSuccessor: successors.find((successor) => !mustReactTo(successor, record, lineage)),
     reports,
-    onSameBrokers: strangerOnSameBrokers(input),
-    onOtherBrokers: strangerOnOtherBrokers(input),
+    onSameBrokers: foreignClusterOnSameBrokers(input),
+    onOtherBrokers: foreignClusterOnOtherBrokers(input),
     thirdCluster: peers.rivals.find((rival) => rival.isUnrelated === true && !isReporter(rival)),
     selfUrls: serverInfos.flatMap(({ url, isSelf }) => (isSelf === true ? url : [])),
     safeUrls: mayBeClone(record.addresses)
-      ? safeUrls(listedUrls(input), serverInfos, record.addresses, flags.brokerClusterName(cluster, lineage.clusterId))
+      ? safeUrlsToDial(listedUrls(input), serverInfos, record.addresses, flags.brokerClusterName(cluster, lineage.clusterId))
       : undefined,
   };
 }
@@ -71,7 +71,7 @@ export function seesPredecessor({ flags, cluster, lineage, responses }: ReviewIn
     : notices.some((notice) => notice.leader !== undefined && notice.lineage?.clusterId === source.clusterId);
 }
 
-function visibleMembers({ flags, record, responses: { serverInfos, notices = [] } }: ReviewInput): Sighting[] {
+function visibleMembers({ flags, record, responses: { serverInfos, notices = [] } }: ReviewInput): ForeignMember[] {
   return flags.hasOwnBroker
     ? toForeignMembers(withoutOriginals(successfulProbes(serverInfos), record.addresses))
     : notices.flatMap(({ name, lineage }) => (lineage ? { lineage, where: name } : []));

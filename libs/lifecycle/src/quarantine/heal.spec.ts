@@ -1,26 +1,26 @@
 import {
-  advised,
+  nextStepWithAdvice,
   queryStep,
   CORRUPTION,
   dataUpTo,
   GRANTED,
   LEADER,
   LINEAGE,
-  next,
+  decideNext,
   RAFT_NODE,
-  retired,
-  RUN,
-  says,
-  usedBy,
+  retiredDirectory,
+  USED_RECORD,
+  matchesText,
+  directoryUsedBy,
 } from "../../testing/starting-member";
 import type { DiskState } from "../facts";
 import { ACTIVE_RECORD } from "../record";
 
 describe("a member that must not vote with its data", () => {
-  const rolledBack = retired("rolled-back");
+  const rolledBack = retiredDirectory("rolled-back");
 
   it("says how to replace it", () => {
-    expect(advised({}, rolledBack)).toMatchObject({
+    expect(nextStepWithAdvice({}, rolledBack)).toMatchObject({
       kind: "refuse",
       reason: { kind: "retired", memberId: 1n },
       remedy: { kind: "replace-member", id: "1" },
@@ -28,17 +28,17 @@ describe("a member that must not vote with its data", () => {
   });
 
   it.each([rolledBack, { corruption: CORRUPTION }])("heals only once a leader would admit it", (directory) => {
-    expect(advised({ autoHeal: true }, directory)).toMatchObject({
+    expect(nextStepWithAdvice({ autoHeal: true }, directory)).toMatchObject({
       kind: "wait",
       reason: { kind: "admission", delay: { kind: "no-leader", seesOtherLeader: false } },
       remedy: { kind: "restore-majority" },
     });
-    expect(next({ autoHeal: true }, directory, GRANTED)).toMatchObject({ kind: "quarantine", part: "data" });
+    expect(decideNext({ autoHeal: true }, directory, GRANTED)).toMatchObject({ kind: "quarantine", part: "data" });
   });
 
   it("doesn't ask the leader of another cluster", () => {
     const notices = [{ ...LEADER, lineage: { ...LINEAGE, mark: 6 } }];
-    expect(advised({ autoHeal: true }, rolledBack, { ...GRANTED, notices })).toMatchObject({
+    expect(nextStepWithAdvice({ autoHeal: true }, rolledBack, { ...GRANTED, notices })).toMatchObject({
       kind: "wait",
       reason: { kind: "admission", delay: { kind: "no-leader", seesOtherLeader: true } },
       remedy: { kind: "choose-cluster" },
@@ -47,14 +47,14 @@ describe("a member that must not vote with its data", () => {
 
   it("first notes the writes that the leader lacks", () => {
     const heard = { ...GRANTED, dryRun: { ...GRANTED.dryRun, lacksEntry: true } };
-    expect(next({ autoHeal: true }, rolledBack, heard)).toMatchObject({
+    expect(decideNext({ autoHeal: true }, rolledBack, heard)).toMatchObject({
       record: { retirement: { extraWrites: { toRevision: 6 } } },
     });
   });
 
   it("never quarantines the only copy", () => {
     const corruption = { ...CORRUPTION, isOnlyCopy: true };
-    expect(advised({ autoHeal: true }, { corruption }, GRANTED)).toMatchObject({
+    expect(nextStepWithAdvice({ autoHeal: true }, { corruption }, GRANTED)).toMatchObject({
       kind: "refuse",
       reason: { kind: "corrupt" },
       code: "fenced",
@@ -68,113 +68,113 @@ describe("healing", () => {
   const lost = { contents: "log-lost" } as const;
 
   it("fetches a corrupt state again without asking a leader, once there is room", () => {
-    expect(next(heal, state, { room: undefined })).toEqual(queryStep("room", { part: "state" }));
-    expect(advised(heal, state, { room: { hindrance: "full" } })).toMatchObject({
+    expect(decideNext(heal, state, { room: undefined })).toEqual(queryStep("room", { part: "state" }));
+    expect(nextStepWithAdvice(heal, state, { room: { problem: "full" } })).toMatchObject({
       kind: "wait",
-      reason: { kind: "no-room", hindrance: "full" },
-      ...says(/full/),
+      reason: { kind: "no-room", problem: "full" },
+      ...matchesText(/full/),
     });
-    expect(advised(heal, state)).toMatchObject({
+    expect(nextStepWithAdvice(heal, state)).toMatchObject({
       part: "state",
-      warning: { kind: "state-quarantined", unfitness: { kind: "corrupt", why: "bad block" } },
-      ...says(/bad block/),
+      warning: { kind: "state-quarantined", dataProblem: { kind: "corrupt", why: "bad block" } },
+      ...matchesText(/bad block/),
     });
   });
 
   it.each<[string, Partial<DiskState>, bigint | undefined]>([
     ["a corrupt log", { corruption: { ...CORRUPTION, memberId: 4n } }, 4n],
     ["a corrupt state without its log", { ...state, ...lost }, 1n],
-    ["a corrupt state of retired data", { ...state, ...retired("rolled-back") }, 1n],
-    ["retired data", retired("removed"), 1n],
+    ["a corrupt state of retired data", { ...state, ...retiredDirectory("rolled-back") }, 1n],
+    ["retired data", retiredDirectory("removed"), 1n],
     ["a lost log", lost, undefined],
   ])("asks the leader before it gives up %s", (_, directory, formerId) => {
     const request = { id: 77n, formerId, clusterId: 8n, committed: dataUpTo(10).committed };
-    expect(next(heal, directory, { notices: [LEADER] })).toMatchObject(queryStep("dryRun", { request }));
+    expect(decideNext(heal, directory, { notices: [LEADER] })).toMatchObject(queryStep("dryRun", { request }));
   });
 
   it("measures only retired data, and notes the writes of diverged ones once", () => {
-    expect(next(heal, retired("diverged", { fromIndex: 9 }), { ownData: undefined })).toEqual(
+    expect(decideNext(heal, retiredDirectory("diverged", { fromIndex: 9 }), { ownData: undefined })).toEqual(
       queryStep("ownData", { fromIndex: 9 }),
     );
-    expect(next(heal, { corruption: CORRUPTION }, { ...GRANTED, ownData: undefined }).kind).toBe(
+    expect(decideNext(heal, { corruption: CORRUPTION }, { ...GRANTED, ownData: undefined }).kind).toBe(
       "quarantine",
     );
     const extraWrites = { fromRevision: 5, toRevision: 6 };
     const ownData = { ...dataUpTo(10), fromRevision: 5 };
-    expect(next(heal, retired("diverged"), { ownData })).toHaveProperty(
+    expect(decideNext(heal, retiredDirectory("diverged"), { ownData })).toHaveProperty(
       "record.retirement.extraWrites",
       extraWrites,
     );
-    expect(next(heal, retired("diverged"), { ownData: "unreadable" })).toHaveProperty(
+    expect(decideNext(heal, retiredDirectory("diverged"), { ownData: "unreadable" })).toHaveProperty(
       "record.retirement.extraWrites",
       {},
     );
-    expect(next(heal, retired("diverged", { extraWrites }), GRANTED).kind).toBe("quarantine");
+    expect(decideNext(heal, retiredDirectory("diverged", { extraWrites }), GRANTED).kind).toBe("quarantine");
   });
 
   it("says why it waits", () => {
-    expect(advised(heal, lost)).toMatchObject({
-      reason: { kind: "admission", delay: { kind: "no-leader" }, unfitness: { kind: "log-lost" } },
-      ...says(/sees no leader.*its log is gone$/),
+    expect(nextStepWithAdvice(heal, lost)).toMatchObject({
+      reason: { kind: "admission", delay: { kind: "no-leader" }, dataProblem: { kind: "log-lost" } },
+      ...matchesText(/sees no leader.*its log is gone$/),
     });
   });
 
   it.each(["refused", "expired"])("ends, and keeps the data, if the verdict is %s", (kind) => {
     const heard = { notices: [LEADER], dryRun: { kind, why: "no" } };
-    expect(advised(heal, { corruption: { ...CORRUPTION, why: "a bad block" } }, heard)).toMatchObject({
+    expect(nextStepWithAdvice(heal, { corruption: { ...CORRUPTION, why: "a bad block" } }, heard)).toMatchObject({
       reason: {
         kind: "healing-refused",
         verdict: { kind, why: "no" },
-        unfitness: { kind: "corrupt", why: "a bad block" },
+        dataProblem: { kind: "corrupt", why: "a bad block" },
       },
       code: "fenced",
       text: expect.stringMatching(
         /^Cannot heal: no\. Its data are kept: a bad block\. Keep this directory [^.]+\.$/,
       ),
     });
-    expect(advised(heal, lost, heard)).toMatchObject({
-      reason: { kind: "healing-refused", unfitness: { kind: "log-lost" } },
-      ...says(/data are kept: its log is gone/),
+    expect(nextStepWithAdvice(heal, lost, heard)).toMatchObject({
+      reason: { kind: "healing-refused", dataProblem: { kind: "log-lost" } },
+      ...matchesText(/data are kept: its log is gone/),
     });
   });
 
   it("first notes that the member has run, and drops the addresses that it must not call", () => {
-    const unrun = { ...usedBy({ hasRun: false }), corruption: CORRUPTION };
-    expect(next(heal, unrun, GRANTED)).toEqual({ kind: "write", record: RUN });
-    const network = { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], avoided: ["http://m3"] };
-    const moved = { ...usedBy({ peers: ["http://m2", "http://m3"] }), corruption: CORRUPTION };
-    expect(next(heal, moved, GRANTED, { network })).toEqual({ kind: "write", record: RUN });
+    const unrun = { ...directoryUsedBy({ hasRun: false }), corruption: CORRUPTION };
+    expect(decideNext(heal, unrun, GRANTED)).toEqual({ kind: "write", record: USED_RECORD });
+    const network = { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], blockedUrls: ["http://m3"] };
+    const moved = { ...directoryUsedBy({ peers: ["http://m2", "http://m3"] }), corruption: CORRUPTION };
+    expect(decideNext(heal, moved, GRANTED, { network })).toEqual({ kind: "write", record: USED_RECORD });
   });
 
   it("is refused without --auto-heal, with the advice for each kind of corruption", () => {
     const remedy = { kind: "replace-member", id: "1" };
-    expect(advised({}, { corruption: CORRUPTION })).toMatchObject({
+    expect(nextStepWithAdvice({}, { corruption: CORRUPTION })).toMatchObject({
       reason: { kind: "corrupt" },
       code: "fenced",
       text: "Cannot start: damaged",
     });
-    expect(advised({}, lost)).toMatchObject({
+    expect(nextStepWithAdvice({}, lost)).toMatchObject({
       reason: { kind: "log-lost", memberId: 1n },
       remedy,
-      ...says(/its log in raft. is gone/),
+      ...matchesText(/its log in raft. is gone/),
     });
-    expect(advised({}, { ...lost, record: ACTIVE_RECORD })).toMatchObject({
+    expect(nextStepWithAdvice({}, { ...lost, record: ACTIVE_RECORD })).toMatchObject({
       kind: "refuse",
       reason: { kind: "log-lost", memberId: undefined },
       remedy: undefined,
     });
-    expect(advised({}, { contents: "empty" })).toMatchObject({
+    expect(nextStepWithAdvice({}, { contents: "empty" })).toMatchObject({
       reason: { kind: "emptied", memberId: 1n },
       remedy,
-      ...says(/is empty/),
+      ...matchesText(/is empty/),
     });
-    expect(advised({}, retired("diverged", { extraWrites: {} }))).toMatchObject({
+    expect(nextStepWithAdvice({}, retiredDirectory("diverged", { extraWrites: {} }))).toMatchObject({
       reason: { kind: "retired", retirement: { state: "diverged", extraWrites: {} } },
-      ...says(/cp -a dir .*`quorate recover`/),
+      ...matchesText(/cp -a dir .*`quorate recover`/),
     });
-    expect(advised(RAFT_NODE, retired("removed"))).toMatchObject({
+    expect(nextStepWithAdvice(RAFT_NODE, retiredDirectory("removed"))).toMatchObject({
       reason: { kind: "retired", retirement: { state: "removed" } },
-      ...says(/they are\. It must not.*`quorate recover`/),
+      ...matchesText(/they are\. It must not.*`quorate recover`/),
     });
   });
 });

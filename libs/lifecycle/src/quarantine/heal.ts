@@ -1,5 +1,5 @@
-import type { RefusalReason, Unfitness } from "../advice";
-import { connectAs } from "../brokers";
+import type { RefusalReason, UnusableDataReason } from "../advice";
+import { connectAsMember } from "../brokers";
 import type { StartInput } from "../facts";
 import { requestAdmission } from "../join";
 import { retirementIn, type Identity, type Retired } from "../record";
@@ -14,7 +14,7 @@ const DISK_SPACE_RETRY_MS = 2000;
  *
  * @returns `undefined` if the data are safe to vote with.
  */
-export function healUnfitData(input: StartInput, identity: Identity): Step | undefined {
+export function healUnusableData(input: StartInput, identity: Identity): Step | undefined {
   const { flags, directory, responses } = input;
   const { corruption } = directory;
   const retirement = retirementIn(directory.record, identity.clusterId);
@@ -27,18 +27,18 @@ export function healUnfitData(input: StartInput, identity: Identity): Step | und
 
   const isLogUsable =
     corruption?.part === "state" && directory.contents !== "log-lost" && retirement === undefined;
-  if (responses.room === undefined) return ask({ about: "room", part: isLogUsable ? "state" : "log" });
-  const { hindrance: problem } = responses.room;
+  if (responses.diskSpace === undefined) return ask({ about: "room", part: isLogUsable ? "state" : "log" });
+  const { problem } = responses.diskSpace;
   if (problem !== undefined)
-    return { kind: "wait", reason: { kind: "no-room", hindrance: problem }, ms: DISK_SPACE_RETRY_MS };
+    return { kind: "wait", reason: { kind: "no-room", problem }, ms: DISK_SPACE_RETRY_MS };
   // The log has the member's votes, so the member keeps its id and needs no leader's consent. It fetches the state again once it runs.
   if (isLogUsable)
-    return { kind: "quarantine", part: "state", warning: { kind: "state-quarantined", unfitness: dataProblem } };
-  return connectAs(input, identity) ?? quarantineLog(input, identity, dataProblem);
+    return { kind: "quarantine", part: "state", warning: { kind: "state-quarantined", dataProblem } };
+  return connectAsMember(input, identity) ?? quarantineLog(input, identity, dataProblem);
 }
 
 /** Quarantines the log once the leader would admit its member under a new id. Until then it stays in place, because a cluster without a majority may still need it. */
-function quarantineLog(input: StartInput, identity: Identity, dataProblem: Unfitness): Step {
+function quarantineLog(input: StartInput, identity: Identity, dataProblem: UnusableDataReason): Step {
   const { flags, directory, responses, randomIds, network } = input;
   const { corruption, record } = directory;
   const retiredId = dataProblem.kind === "retired" ? identity.memberId : undefined;
@@ -52,12 +52,12 @@ function quarantineLog(input: StartInput, identity: Identity, dataProblem: Unfit
   const outcome = requestAdmission(input, "dryRun", request, dataProblem);
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused")
-    return refuse({ kind: "healing-refused", verdict: outcome.verdict, unfitness: dataProblem });
+    return refuse({ kind: "healing-refused", verdict: outcome.verdict, dataProblem });
   // The identity outlasts the quarantine, and `hasRun` tells later starts that the empty directory means lost data. The vacated addresses don't outlast it, so the peers that they have blocked must be dropped from the identity now.
-  const peers = identity.peers.filter((url) => network?.avoided?.includes(url) !== true);
-  if (flags.givenIds === undefined && (!identity.hasRun || peers.length < identity.peers.length))
+  const peers = identity.peers.filter((url) => network?.blockedUrls?.includes(url) !== true);
+  if (flags.explicitIds === undefined && (!identity.hasRun || peers.length < identity.peers.length))
     return write({ ...record, identity: { ...identity, hasRun: true, peers } });
-  return { kind: "quarantine", part: "data", warning: { kind: "data-quarantined", unfitness: dataProblem } };
+  return { kind: "quarantine", part: "data", warning: { kind: "data-quarantined", dataProblem } };
 }
 
 /** Reads how far retired data reach, and records any committed writes in them that the leader lacks. */
@@ -72,7 +72,7 @@ function recordDivergedWrites({ directory: { record }, responses }: StartInput, 
   return write({ ...record, retirement: { ...retirement, extraWrites } });
 }
 
-function findDataProblem({ directory }: StartInput, retirement: Retired | undefined): Unfitness | undefined {
+function findDataProblem({ directory }: StartInput, retirement: Retired | undefined): UnusableDataReason | undefined {
   if (retirement !== undefined) return { kind: "retired", retirement };
   if (directory.corruption !== undefined) return { kind: "corrupt", why: directory.corruption.why };
   return directory.contents === "log-lost" ? { kind: "log-lost" } : undefined;

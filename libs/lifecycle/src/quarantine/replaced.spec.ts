@@ -2,12 +2,12 @@ import {
   queryStep,
   GRANTED,
   LEADER,
-  next,
+  decideNext,
   OFFLINE,
-  retired,
-  RUN,
-  says,
-  successor,
+  retiredDirectory,
+  USED_RECORD,
+  matchesText,
+  successorWithMark,
   withAdvice,
   type FakeResponses,
 } from "../../testing/starting-member";
@@ -22,17 +22,17 @@ describe("a member of a replaced cluster", () => {
     ],
   ])("quarantines its data only if the recovered cluster would admit it: %p", (dryRun, step) => {
     const record = {
-      ...RUN,
+      ...USED_RECORD,
       retirement: { state: "replaced", clusterId: 8n },
       addresses: { rejoin: ["http://m2"] },
     } as const;
-    const network = { cluster: "c", brokerCluster: "c~9", ancestors: successor(5).ancestors, peers: [] };
-    expect(next({}, { record }, { notices: [LEADER], dryRun }, { network })).toMatchObject(step);
+    const network = { cluster: "c", brokerCluster: "c~9", ancestors: successorWithMark(5).ancestors, peers: [] };
+    expect(decideNext({}, { record }, { notices: [LEADER], dryRun }, { network })).toMatchObject(step);
   });
 
   it("asks the successor for a vote, and says which writes it quarantines", () => {
     const extraWrites = { fromRevision: 7, toRevision: 8 };
-    const { record } = retired("replaced", { extraWrites });
+    const { record } = retiredDirectory("replaced", { extraWrites });
     const directory = {
       record: {
         ...record,
@@ -40,13 +40,13 @@ describe("a member of a replaced cluster", () => {
         agreement: { clusterId: 8n, directories: new Map() },
       },
     };
-    const step = (heard: FakeResponses, more = {}) => next({}, directory, { notices: [LEADER], ...heard }, more);
-    expect(step({ greetings: [successor(5)] }, OFFLINE)).toHaveProperty("network.brokerCluster", "c~9");
+    const step = (heard: FakeResponses, more = {}) => decideNext({}, directory, { notices: [LEADER], ...heard }, more);
+    expect(step({ greetings: [successorWithMark(5)] }, OFFLINE)).toHaveProperty("network.brokerCluster", "c~9");
     expect(step({})).toMatchObject(queryStep("dryRun", { request: { id: 77n, requestedRole: "voter" } }));
     expect(step({ dryRun: { kind: "expired", why: "" } }).kind).toBe("refuse");
     expect(withAdvice(step(GRANTED))).toMatchObject({
       warning: { kind: "member-quarantined", after: "recovery", extraWrites },
-      ...says(/hold revisions 7 to 8/),
+      ...matchesText(/hold revisions 7 to 8/),
     });
   });
 });

@@ -9,13 +9,13 @@ export interface Addresses {
   /** The peer URLs of all peers in the cluster that a recovery has replaced. During a split brain they are monitored, even if the operator has removed those members. */
   readonly predecessorPeers?: readonly string[] | undefined;
   /** The peer URLs that this member or a peer has moved away from. If these data are a clone, their original may run there. */
-  readonly vacated?: readonly Vacated[] | undefined;
+  readonly vacated?: readonly VacatedAddress[] | undefined;
   /** The cluster that the member has left with `--force-new-cluster`, keeping its name. `voters` includes this member. The others may still serve. */
   readonly forcedFrom?: { readonly clusterId: bigint; readonly voters: readonly Voter[] } | undefined;
 }
 
 /** A peer URL that a member has moved away from. */
-export interface Vacated {
+export interface VacatedAddress {
   readonly memberId: bigint;
   readonly url: string;
 }

@@ -1,6 +1,6 @@
 import { InvariantError } from "@quorate/base";
-import { FENCED, NEW, OLD, SUCCESSOR_RECOVERY_ID, OUTLIVING, SERVING } from "../../testing/recovered-cluster";
-import { ADMITTED, IDENTITY, JOINING, RUN } from "../../testing/starting-member";
+import { FENCED, NEW_LINEAGE, OLD_LINEAGE, SUCCESSOR_RECOVERY_ID, OUTLIVING_LINEAGE, SERVING } from "../../testing/recovered-cluster";
+import { ADMITTED, IDENTITY, JOINING, USED_RECORD } from "../../testing/starting-member";
 import { checkTransitions, recordStatesOf } from "./check-record";
 import { NONE, type MemberRecord } from "./member-record";
 
@@ -10,13 +10,13 @@ const BLANK = { state: "blank" } as const;
 const REJOINS = { addresses: { rejoin: ["http://m2"] } };
 const CANCELLED = { state: "cancelled", recovery: SUCCESSOR_RECOVERY_ID } as const;
 const retiredAs = (state: "removed" | "replaced") => ({ state, clusterId: 8n });
-const applying = (lineage = NEW) =>
+const applying = (lineage = NEW_LINEAGE) =>
   ({ state: "applying", order: { lineage, isSource: false }, next: "none" }) as const;
 
 /** Checks the step between two records of a member of the cluster 8. */
 function check(before: Change, after: Change): void {
-  const record = { ...RUN, ...after };
-  checkTransitions(recordStatesOf({ ...RUN, ...before }, 8n), recordStatesOf(record, 8n), record);
+  const record = { ...USED_RECORD, ...after };
+  checkTransitions(recordStatesOf({ ...USED_RECORD, ...before }, 8n), recordStatesOf(record, 8n), record);
 }
 
 describe("a transition that no table lists", () => {
@@ -60,7 +60,7 @@ describe("a machine that enters a state", () => {
       "an order names the cluster that it replaces",
       {},
       { recovery: applying() },
-      { recovery: applying(OLD) },
+      { recovery: applying(OLD_LINEAGE) },
     ],
     [
       "a member that goes back knows where to",
@@ -72,7 +72,7 @@ describe("a machine that enters a state", () => {
       "a fenced cluster doesn't rank above the side that serves",
       {},
       { splitBrain: FENCED },
-      { lineage: OUTLIVING },
+      { lineage: OUTLIVING_LINEAGE },
     ],
   ])("is checked for the rule: %s", (rule, before, after, breach) => {
     expect(() => check(before, after)).not.toThrow();
@@ -86,7 +86,7 @@ describe("a machine that enters a state", () => {
 });
 
 it("a retirement and a split brain count only for their own cluster", () => {
-  const record = { ...RUN, retirement: retiredAs("removed"), splitBrain: SERVING };
+  const record = { ...USED_RECORD, retirement: retiredAs("removed"), splitBrain: SERVING };
   expect(recordStatesOf(record, 8n)).toMatchObject({ retirement: "removed", splitBrain: "none" });
   expect(recordStatesOf(record, 9n)).toMatchObject({ retirement: "none", splitBrain: "serving" });
 });

@@ -16,12 +16,12 @@ export const STATE_MACHINES = {
 } as const;
 
 type MachineName = keyof typeof STATE_MACHINES;
-export type States = { readonly [Machine in MachineName]: MemberRecord[Machine]["state"] };
+export type RecordStates = { readonly [Machine in MachineName]: MemberRecord[Machine]["state"] };
 
 type Invariant = readonly [rule: string, holds: (record: MemberRecord) => boolean];
 
 /** The invariants that must hold when a state machine enters a state. They may not hold for ever, because an operator may change the files. */
-const ENTRY_INVARIANTS: { readonly [Machine in MachineName]: Partial<Record<States[Machine], Invariant>> } = {
+const ENTRY_INVARIANTS: { readonly [Machine in MachineName]: Partial<Record<RecordStates[Machine], Invariant>> } = {
   membership: {
     admitted: [
       "an admitted directory has an id, and the identity that it was admitted under",
@@ -54,7 +54,7 @@ const ENTRY_INVARIANTS: { readonly [Machine in MachineName]: Partial<Record<Stat
 };
 
 /** Returns the state of each machine, for data that belong to this cluster. */
-export function recordStatesOf(record: MemberRecord, clusterId: bigint | undefined): States {
+export function recordStatesOf(record: MemberRecord, clusterId: bigint | undefined): RecordStates {
   return {
     membership: record.membership.state,
     retirement: retirementIn(record, clusterId)?.state ?? "none",
@@ -69,7 +69,7 @@ export function recordStatesOf(record: MemberRecord, clusterId: bigint | undefin
  *
  * @throws {InvariantError}
  */
-export function checkTransitions(before: States, after: States, record: MemberRecord): void {
+export function checkTransitions(before: RecordStates, after: RecordStates, record: MemberRecord): void {
   for (const machine of Object.keys(STATE_MACHINES) as MachineName[]) {
     const from = before[machine];
     const to = after[machine];

@@ -19,7 +19,7 @@ export interface Identity {
 }
 
 /** The cluster id and the data directories on which the initial members agreed before the bootstrap. */
-export interface Agreement {
+export interface BootstrapAgreement {
   readonly clusterId: bigint;
   /** The id of each initial member's data directory, by member id. An initial member with another directory has lost its disk since then. */
   readonly directories: ReadonlyMap<bigint, string>;

@@ -9,7 +9,7 @@
 import type { Lineage } from "@quorate/lineage";
 import type { Addresses } from "./addresses";
 import type { Cancellation } from "./cancellation";
-import type { Agreement, Identity } from "./identity";
+import type { BootstrapAgreement, Identity } from "./identity";
 import type { Membership } from "./membership";
 import type { Recovery } from "./recovery";
 import type { Retired, Retirement } from "./retirement";
@@ -31,7 +31,7 @@ export interface MemberRecord {
   /** The identity and ancestry of the member's cluster. Read it with {@link lineageOf}, which checks the cluster id. */
   readonly lineage?: Lineage | undefined;
   /** The bootstrap agreement. Only an initial member has one. */
-  readonly agreement?: Agreement | undefined;
+  readonly agreement?: BootstrapAgreement | undefined;
   readonly addresses: Addresses;
   /** A successor that the running member has detected on shared brokers. It is stored because the next start could not find it by an address. */
   readonly notedSuccessor?: Lineage | undefined;

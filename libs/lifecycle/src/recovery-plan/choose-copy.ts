@@ -1,7 +1,7 @@
 import { isSameCluster, recoveryConfirmedAt, supersedes, type Ancestor } from "@quorate/lineage";
-import { findSignOfLife, mostUpToDateFirst, type FoundData, type Survey } from "../recovery";
+import { findSignOfLife, mostUpToDateFirst, type SurveyedCopy, type Survey } from "../recovery";
 import type { RecoveryInput, RecoveryOptions } from "./facts";
-import type { Choice, RecoveryDirectory, SplitBrainSide } from "./plans";
+import type { CopyChoice, RecoveryDirectory, SplitBrainSide } from "./plans";
 import { ask, refuse, type RecoveryStep } from "./steps";
 
 /**
@@ -9,7 +9,7 @@ import { ask, refuse, type RecoveryStep } from "./steps";
  *
  * @param side Set if this side of a split brain is fenced.
  */
-export function chooseCopy(input: RecoveryInput, side: SplitBrainSide | undefined): Choice | RecoveryStep {
+export function chooseCopy(input: RecoveryInput, side: SplitBrainSide | undefined): CopyChoice | RecoveryStep {
   const survey = confirmQuorumLoss(input, side !== undefined);
   if ("kind" in survey) return survey;
   const chosen = pickCopy(survey, input.options, side !== undefined);
@@ -24,10 +24,10 @@ function confirmQuorumLoss({ responses }: RecoveryInput, isFenced: boolean): Sur
   const clusterIds = [...new Set(survey.copies.filter(isActiveLocalCopy).map(({ lineage }) => lineage.clusterId))];
   if (clusterIds.length > 1) return refuse({ kind: "different-clusters", clusterIds });
   // A fenced side has stopped serving, however many of its members run.
-  if (isFenced && survey.led === undefined) return survey;
+  if (isFenced && survey.memberWithLeader === undefined) return survey;
   const sign = findSignOfLife(survey);
   if (sign === undefined) return survey;
-  const hasMajority = findSignOfLife({ ...survey, led: undefined }) !== undefined;
+  const hasMajority = findSignOfLife({ ...survey, memberWithLeader: undefined }) !== undefined;
   if (!hasMajority && responses.laterSurvey === undefined) return ask({ about: "laterSurvey" });
   return { ...refuse({ kind: "cluster-lives", sign }), survey };
 }
@@ -37,7 +37,7 @@ function pickCopy(
   { copies, gaps }: Survey,
   { use, keep }: RecoveryOptions,
   isFenced: boolean,
-): FoundData | RecoveryStep {
+): SurveyedCopy | RecoveryStep {
   const own = keep === true ? copies.find(isActiveLocalCopy) : undefined;
   const candidates = copies.filter(({ lineage }) => own === undefined || isSameCluster(lineage, own.lineage));
   const chosen = mostUpToDateFirst(candidates).find(({ name }) => use === undefined || name === use);
@@ -53,15 +53,15 @@ function pickCopy(
   const isBackup = chosen.backupCreatedAt !== undefined;
   if (chosen.directory === undefined && !isBackup)
     return refuse({ kind: "copy-elsewhere", member: chosen.name });
-  const fixes = gaps.flatMap(({ need: howToRead = [], reach: highestRevision = Infinity }) =>
+  const fixes = gaps.flatMap(({ howToRead = [], highestRevision = Infinity }) =>
     !isBackup && highestRevision <= chosen.revision ? [] : howToRead,
   );
   if (fixes.length > 0 && use === undefined && keep !== true)
-    return refuse({ kind: "unreadable-copies", needs: fixes, chosen: chosen.name });
+    return refuse({ kind: "unreadable-copies", fixes, chosen: chosen.name });
   return chosen;
 }
 
-function newestOfEachCluster(copies: readonly FoundData[]): string[] {
+function newestOfEachCluster(copies: readonly SurveyedCopy[]): string[] {
   const ranked = mostUpToDateFirst(copies);
   return ranked
     .filter((copy) => ranked.find(({ lineage }) => isSameCluster(lineage, copy.lineage)) === copy)
@@ -72,9 +72,9 @@ function newestOfEachCluster(copies: readonly FoundData[]): string[] {
 function assignDirectory(
   { directories, options }: RecoveryInput,
   survey: Survey,
-  chosen: FoundData,
+  chosen: SurveyedCopy,
   side: SplitBrainSide | undefined,
-): Choice | RecoveryStep {
+): CopyChoice | RecoveryStep {
   const directory = directories.find(({ path }) => path === chosen.directory) ?? directories[0]!;
   const otherSide = options.keep === true ? (side?.otherSide ?? findOtherSide(survey, chosen)) : undefined;
   const isInPlace = isActiveLocalCopy(chosen) && chosen.isLogShort !== true;
@@ -88,7 +88,7 @@ function assignDirectory(
 }
 
 /** Finds the other side of a split brain in the survey. A member that has been stopped since the failover has no record of it, but the other side responds. */
-function findOtherSide({ copies }: Survey, chosen: FoundData): Ancestor | undefined {
+function findOtherSide({ copies }: Survey, chosen: SurveyedCopy): Ancestor | undefined {
   const other = copies.find(
     ({ memberId, lineage }) => memberId !== undefined && !isSameCluster(lineage, chosen.lineage),
   )?.lineage;
@@ -97,10 +97,10 @@ function findOtherSide({ copies }: Survey, chosen: FoundData): Ancestor | undefi
 
 function findMember(
   { record: { identity }, ids, isSeparateNode }: RecoveryDirectory,
-  { quarantined }: FoundData,
+  { quarantined }: SurveyedCopy,
   { members }: Survey,
   explicitName: string | undefined,
-): Choice["member"] | undefined {
+): CopyChoice["member"] | undefined {
   const id = ids?.memberId ?? identity?.memberId ?? quarantined?.memberId;
   const onlyName = members.length === 1 ? members[0]!.name : undefined;
   const name = identity?.name ?? quarantined?.name ?? explicitName ?? onlyName;
@@ -110,6 +110,6 @@ function findMember(
   return { ...listed, id: id ?? (isSeparateNode ? listed.id : undefined), name: name ?? listed.name };
 }
 
-function isActiveLocalCopy({ directory, quarantined }: FoundData): boolean {
+function isActiveLocalCopy({ directory, quarantined }: SurveyedCopy): boolean {
   return directory !== undefined && quarantined === undefined;
 }

@@ -1,5 +1,5 @@
 import type { Survey } from "../recovery";
-import type { Plan, RecoveryDirectory } from "./plans";
+import type { RecoveryPlan, RecoveryDirectory } from "./plans";
 import type { WitnessReading } from "./witness-reading";
 
 /** The input of `planRecovery`. */
@@ -8,7 +8,7 @@ export interface RecoveryInput {
   /** The data directories on this machine, as they are now. There is at least one. */
   readonly directories: readonly RecoveryDirectory[];
   /** The plan that the operator has confirmed at the prompt. */
-  readonly confirmed?: Plan | undefined;
+  readonly confirmedPlan?: RecoveryPlan | undefined;
   /** The responses to the planner's questions. A confirmation clears them, because the prompt may have been open for long. */
   readonly responses: RecoveryResponses;
   /** Returns the revision to which a cluster would jump now, if `newest` is the highest one that is known. */

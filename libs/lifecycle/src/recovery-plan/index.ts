@@ -4,5 +4,5 @@ export { createInPlaceIntent, createKeepIntent, replacedCopies, recoveredMemberU
 export { planRecovery } from "./plan-recovery";
 export type * from "./plans";
 export type * from "./steps";
-export { judgeWitness, provesLoss, type WitnessFinding } from "./witness-finding";
+export { evaluateWitness, provesLoss, type WitnessFinding } from "./witness-finding";
 export { isFullyRead, mayBeAlive, findNewNote, type WitnessReading } from "./witness-reading";

@@ -3,8 +3,8 @@ import { ANY_MARK, withLossConfirmed } from "@quorate/lineage";
 import { hasVote, isStandby } from "@quorate/quorum";
 import { urlsAfterRecovery } from "../addresses";
 import type { RecoveryIntent } from "../record";
-import { createSourceIntent, type FoundData } from "../recovery";
-import type { Choice, KeepPlan, NewClusterPlan } from "./plans";
+import { createSourceIntent, type SurveyedCopy } from "../recovery";
+import type { CopyChoice, KeepPlan, NewClusterPlan } from "./plans";
 
 /**
  * Returns the intent that keeps the serving side of a split brain.
@@ -45,18 +45,18 @@ export function createInPlaceIntent(plan: NewClusterPlan, clusterId: bigint, con
  * Returns the copies whose clusters the new one replaces. Other quarantined data are of clusters that ended earlier, and a restore may have
  * brought such an id back on purpose.
  */
-export function replacedCopies({ chosen, survey }: Choice): FoundData[] {
+export function replacedCopies({ chosen, survey }: CopyChoice): SurveyedCopy[] {
   return survey.copies.filter((copy) => copy === chosen || copy.quarantined === undefined);
 }
 
 /** Returns the peer URLs of the new cluster's member, and those of the former members, which it keeps dialing. */
-export function recoveredMemberUrls({ survey, directory, member }: Choice): ReturnType<typeof urlsAfterRecovery> {
+export function recoveredMemberUrls({ survey, directory, member }: CopyChoice): ReturnType<typeof urlsAfterRecovery> {
   const listed = survey.members.flatMap(({ peerUrls }) => peerUrls);
   return urlsAfterRecovery(directory.record.addresses, member.peerUrls, listed);
 }
 
 /** Returns the number of voters that the new cluster should get back. */
-export function votersToRegain({ survey: { members }, member }: Choice): number {
+export function votersToRegain({ survey: { members }, member }: CopyChoice): number {
   const voters = members.filter(hasVote).length;
   // The site of a standby votes afterwards, and it may be smaller.
   return isStandby(member) ? Math.min(voters, members.filter(isStandby).length) : voters;

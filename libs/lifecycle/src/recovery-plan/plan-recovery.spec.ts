@@ -1,6 +1,6 @@
 import type { Lineage } from "@quorate/lineage";
 import { ACTIVE_RECORD, type MemberRecord } from "../record";
-import type { FoundData, Survey } from "../recovery";
+import type { SurveyedCopy, Survey } from "../recovery";
 import type { RecoveryResponses, RecoveryOptions } from "./facts";
 import { planRecovery } from "./plan-recovery";
 import type { NewClusterPlan, RecoveryDirectory } from "./plans";
@@ -8,7 +8,7 @@ import type { WitnessReading } from "./witness-reading";
 
 const CLUSTER: Lineage = { clusterId: 7n, ancestors: [] };
 
-function copy(id: bigint, index: number, more: Partial<FoundData> = {}): FoundData {
+function copy(id: bigint, index: number, more: Partial<SurveyedCopy> = {}): SurveyedCopy {
   const last = { term: 2, index };
   return { name: `m${id}`, memberId: id, where: "", lineage: CLUSTER, revision: index, last, ...more };
 }
@@ -24,7 +24,7 @@ function survey(more: Partial<Survey> = {}, ids = [1n, 2n, 3n]): Survey {
     clientUrls: [],
     role: "voter" as const,
   }));
-  return { members, copies: [HERE], gaps: [], running: [], led: undefined, ...more };
+  return { members, copies: [HERE], gaps: [], running: [], memberWithLeader: undefined, ...more };
 }
 
 /** What the planner finds when it looks. */
@@ -35,7 +35,7 @@ interface Scene extends RecoveryResponses {
 /** Runs the planner to its end. The operator says yes, and `later` is what has changed while the prompt was open. */
 function run(first: Scene, options: RecoveryOptions = {}, later: Scene = {}) {
   let scene = first;
-  let known = { responses: {}, confirmed: undefined as NewClusterPlan | undefined };
+  let known = { responses: {}, confirmedPlan: undefined as NewClusterPlan | undefined };
   const asked: string[] = [];
   for (;;) {
     const directory = {
@@ -46,15 +46,15 @@ function run(first: Scene, options: RecoveryOptions = {}, later: Scene = {}) {
     const revisionAfter = (newest: number) => newest + 1000;
     const step = planRecovery({ ...known, options, directories: [directory], revisionAfter });
     if (step.kind === "ask") {
-      const { about } = step.question;
+      const { about } = step.query;
       const usual =
-        "survey" in step.question
+        "survey" in step.query
           ? (scene.witness ?? { objects: [], notes: [] })
           : (scene.survey ?? survey());
       known = { ...known, responses: { ...known.responses, [about]: scene[about] ?? usual } };
       asked.push(about);
     } else if (step.kind === "confirm") {
-      known = { responses: {}, confirmed: step.plan as NewClusterPlan };
+      known = { responses: {}, confirmedPlan: step.plan as NewClusterPlan };
       scene = { ...first, ...later };
       asked.push("confirm");
     } else {
@@ -95,7 +95,7 @@ describe("planRecovery", () => {
     const watched = run(
       { witness: witness(OPEN, 1) },
       { yes: true },
-      { survey: survey({ led: "m2", running: [1n, 2n] }) },
+      { survey: survey({ memberWithLeader: "m2", running: [1n, 2n] }) },
     );
     expect([...watched.asked, watched.end]).toEqual([
       "survey",
@@ -116,7 +116,7 @@ describe("planRecovery", () => {
   });
 
   it("waits for a leader without a majority to step down", () => {
-    const led = survey({ led: "m1", running: [1n] });
+    const led = survey({ memberWithLeader: "m1", running: [1n] });
     expect(run({ survey: led, laterSurvey: survey({ running: [1n] }) }).end).toBe("order");
     expect(run({ survey: led }).end).toBe("cluster-lives");
   });
@@ -139,7 +139,7 @@ describe("planRecovery", () => {
       "members-not-asked",
       { survey: survey({ gaps: [{ name: "m2", memberId: 2n, why: "", mayRun: true }] }) },
     ],
-    ["unreadable-copies", { survey: survey({ gaps: [{ name: "backup", why: "", need: "Mount it." }] }) }],
+    ["unreadable-copies", { survey: survey({ gaps: [{ name: "backup", why: "", howToRead: "Mount it." }] }) }],
     ["unreadable-witness", { witness: witness("no access") }],
     ["no-newest-cluster", { survey: survey({ copies: cycle }) }],
   ])("refuses with %s, unless the operator names the copy", (refusal, scene) => {
@@ -149,7 +149,7 @@ describe("planRecovery", () => {
 
   it("needs no unreadable backups that are known to end before the chosen copy", () => {
     const reaching = (reach: number) => ({
-      survey: survey({ gaps: [{ name: "backup", why: "", need: "Mount it.", reach }] }),
+      survey: survey({ gaps: [{ name: "backup", why: "", howToRead: "Mount it.", highestRevision: reach }] }),
     });
     expect([run(reaching(20)).end, run(reaching(21)).end]).toEqual(["order", "unreadable-copies"]);
   });

@@ -10,14 +10,14 @@ import { lineageOf, mayBeClone, retirementIn, splitBrainIn } from "../record";
 import { reportLosses, type Survey } from "../recovery";
 import { chooseCopy } from "./choose-copy";
 import type { RecoveryInput } from "./facts";
-import type { Choice, NewClusterPlan, Plan, RecoveryDirectory, SplitBrainSide } from "./plans";
+import type { CopyChoice, NewClusterPlan, RecoveryPlan, RecoveryDirectory, SplitBrainSide } from "./plans";
 import { ask, refuse, type RecoveryStep } from "./steps";
-import { harmlessStops, judgeWitness, provesLoss, type WitnessFinding } from "./witness-finding";
+import { findCleanStopNotes, evaluateWitness, provesLoss, type WitnessFinding } from "./witness-finding";
 import { isFullyRead, mayBeAlive, findNewNote, type WitnessReading } from "./witness-reading";
 
 /** Returns the next step. If a decision needs missing information, the step is a query, and the host calls again with the response. */
 export function planRecovery(input: RecoveryInput): RecoveryStep {
-  const { directories, options, confirmed } = input;
+  const { directories, options, confirmedPlan: confirmed } = input;
   const side = directories.map(findSplitBrainSide).find((candidate) => candidate !== undefined);
   if (confirmed !== undefined) return revalidatePlan(input, confirmed, side) ?? executeStep(input, confirmed);
 
@@ -49,7 +49,7 @@ function planKeep(input: RecoveryInput, side: SplitBrainSide): RecoveryStep {
   return propose(input, { kind: "keep-side", ...side });
 }
 
-function planNewCluster(input: RecoveryInput, choice: Choice): RecoveryStep {
+function planNewCluster(input: RecoveryInput, choice: CopyChoice): RecoveryStep {
   const { options, responses } = input;
   const { survey, chosen, directory, otherSide } = choice;
   const firstReading = responses.witness;
@@ -61,7 +61,7 @@ function planNewCluster(input: RecoveryInput, choice: Choice): RecoveryStep {
   const isClone = mayBeClone(directory.record.addresses);
   if (noteRefusal !== undefined && !isClone) return noteRefusal;
 
-  const cleanStopNotes = harmlessStops(witness, chosen, survey.members);
+  const cleanStopNotes = findCleanStopNotes(witness, chosen, survey.members);
   const gaps = survey.gaps.filter(({ memberId }) => !cleanStopNotes.some(({ member }) => member === memberId));
   const plan: NewClusterPlan = {
     kind: "new-cluster",
@@ -69,7 +69,7 @@ function planNewCluster(input: RecoveryInput, choice: Choice): RecoveryStep {
     revision: firstRevision(input, choice),
     losses: reportLosses(chosen, { ...survey, gaps }, otherSide !== undefined),
     witness,
-    finding: judgeWitness(witness, chosen, survey.members),
+    finding: evaluateWitness(witness, chosen, survey.members),
     clone: isClone ? { isOriginalAlive: noteRefusal !== undefined } : undefined,
   };
   const isCopyExplicit = options.use !== undefined || options.keep === true;
@@ -78,7 +78,7 @@ function planNewCluster(input: RecoveryInput, choice: Choice): RecoveryStep {
   return propose(input, plan);
 }
 
-function firstRevision({ options, revisionAfter }: RecoveryInput, { survey, otherSide }: Choice): number {
+function firstRevision({ options, revisionAfter }: RecoveryInput, { survey, otherSide }: CopyChoice): number {
   // A copy may lack the entry of its last recovery, whose revisions clients have seen.
   const knownRevisions = survey.copies.flatMap(({ revision, lineage }) => [
     revision,
@@ -91,14 +91,14 @@ function firstRevision({ options, revisionAfter }: RecoveryInput, { survey, othe
   return Math.max(newest + options.bumpRevision, mayHaveFailedOver ? clockRevision : 0);
 }
 
-function propose(input: RecoveryInput, plan: Plan): RecoveryStep {
+function propose(input: RecoveryInput, plan: RecoveryPlan): RecoveryStep {
   if (input.options.dryRun === true) return { kind: "end-dry-run", plan };
   // Waiting for a witness note can take as long as a prompt, so the plan must be checked again after that too.
   const isCurrent = input.options.yes === true && input.responses.laterWitness === undefined;
   return isCurrent ? executeStep(input, plan) : { kind: "confirm", plan };
 }
 
-function executeStep({ directories }: RecoveryInput, plan: Plan): RecoveryStep {
+function executeStep({ directories }: RecoveryInput, plan: RecoveryPlan): RecoveryStep {
   const { isSeparateNode, isRunning } = directories.find(({ path }) => path === plan.directory.path)!;
   if (plan.kind === "new-cluster" && !plan.isInPlace && isSeparateNode && isRunning)
     return { ...refuse({ kind: "restore-while-running", chosen: plan.chosen.name }), plan };
@@ -112,7 +112,7 @@ function executeStep({ directories }: RecoveryInput, plan: Plan): RecoveryStep {
  */
 function revalidatePlan(
   input: RecoveryInput,
-  plan: Plan,
+  plan: RecoveryPlan,
   side: SplitBrainSide | undefined,
 ): RecoveryStep | undefined {
   const changed = input.directories.find(
@@ -131,7 +131,7 @@ function revalidatePlan(
 
   const { witness } = input.responses;
   if (witness === undefined) return ask({ about: "witness", survey, directory });
-  const finding = judgeWitness(witness, chosen, survey.members);
+  const finding = evaluateWitness(witness, chosen, survey.members);
   const isNewLoss = provesLoss(finding) && !isSameLoss(finding, plan.finding);
   return (
     refuseAfterNewNote(plan.witness, witness, survey) ??

@@ -1,6 +1,6 @@
 import type { Ancestor, Lineage } from "@quorate/lineage";
 import type { MemberRecord } from "../record";
-import type { FoundData, KnownMember, LossReport, Survey } from "../recovery";
+import type { SurveyedCopy, KnownMember, LossReport, Survey } from "../recovery";
 import type { WitnessFinding } from "./witness-finding";
 import type { WitnessReading } from "./witness-reading";
 
@@ -28,7 +28,7 @@ export interface SplitBrainSide {
 }
 
 /** What the operator is shown, and confirms. */
-export type Plan = KeepPlan | NewClusterPlan;
+export type RecoveryPlan = KeepPlan | NewClusterPlan;
 
 /** The serving side of a split brain stays the cluster. One of its members only records that the operator has given up the other side. */
 export interface KeepPlan extends SplitBrainSide {
@@ -36,9 +36,9 @@ export interface KeepPlan extends SplitBrainSide {
 }
 
 /** The copy that becomes the cluster, with the directory and the member that it runs as. */
-export interface Choice {
+export interface CopyChoice {
   readonly survey: Survey;
-  readonly chosen: FoundData;
+  readonly chosen: SurveyedCopy;
   readonly directory: RecoveryDirectory;
   /** The only voter of the new cluster. Without an id, it gets a new one. */
   readonly member: Omit<KnownMember, "id"> & { readonly id: bigint | undefined };
@@ -48,7 +48,7 @@ export interface Choice {
   readonly otherSide: Ancestor | undefined;
 }
 
-export interface NewClusterPlan extends Choice {
+export interface NewClusterPlan extends CopyChoice {
   readonly kind: "new-cluster";
   /** The revision at which the new cluster begins. */
   readonly revision: number;

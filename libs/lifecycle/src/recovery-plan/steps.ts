@@ -1,21 +1,21 @@
 import type { SignOfLife, Survey } from "../recovery";
-import type { Plan, RecoveryDirectory } from "./plans";
+import type { RecoveryPlan, RecoveryDirectory } from "./plans";
 import type { WitnessReading } from "./witness-reading";
 
 /** What the command does next. It first shows the survey and the plan that the step has, unless it has shown them already. */
-export type RecoveryStep = { readonly survey?: Survey; readonly plan?: Plan } & (
-  | { readonly kind: "ask"; readonly question: RecoveryQuestion }
+export type RecoveryStep = { readonly survey?: Survey; readonly plan?: RecoveryPlan } & (
+  | { readonly kind: "ask"; readonly query: RecoveryQuery }
   | { readonly kind: "refuse"; readonly refusal: RecoveryRefusal }
   /** Carries out the recovery that was confirmed earlier in this directory. */
   | { readonly kind: "finish"; readonly directory: RecoveryDirectory }
-  | { readonly kind: "end-dry-run"; readonly plan: Plan }
+  | { readonly kind: "end-dry-run"; readonly plan: RecoveryPlan }
   /** Prompts the operator, unless `--yes` is given, and goes on with the plan as `confirmed`. */
-  | { readonly kind: "confirm"; readonly plan: Plan }
-  | { readonly kind: "order"; readonly plan: Plan }
+  | { readonly kind: "confirm"; readonly plan: RecoveryPlan }
+  | { readonly kind: "order"; readonly plan: RecoveryPlan }
 );
 
 /** A query that the planner makes of the command. `about` names the field of `RecoveryResponses` that takes the response. */
-export type RecoveryQuestion =
+export type RecoveryQuery =
   | { readonly about: "survey" | "laterSurvey" }
   | (WitnessQuery & { readonly about: "witness" })
   | (WitnessQuery & { readonly about: "laterWitness"; readonly before: WitnessReading });
@@ -37,7 +37,7 @@ export type RecoveryRefusal =
   /** The clusters of these copies have replaced or outlived each other in a cycle. */
   | { readonly kind: "no-newest-cluster"; readonly copies: readonly string[] }
   | { readonly kind: "members-not-asked"; readonly members: readonly string[]; readonly chosen: string }
-  | { readonly kind: "unreadable-copies"; readonly needs: readonly string[]; readonly chosen: string }
+  | { readonly kind: "unreadable-copies"; readonly fixes: readonly string[]; readonly chosen: string }
   | { readonly kind: "unreadable-witness" | "restore-while-running"; readonly chosen: string }
   | { readonly kind: "etcd-data"; readonly path: string }
   | { readonly kind: "unknown-member"; readonly path: string; readonly members: readonly string[] }
@@ -47,8 +47,8 @@ export type RecoveryRefusal =
   | { readonly kind: "fuller-copy" | "witness-claimed" }
   | { readonly kind: "directory-changed"; readonly path: string };
 
-export function ask(query: RecoveryQuestion): RecoveryStep {
-  return { kind: "ask", question: query };
+export function ask(query: RecoveryQuery): RecoveryStep {
+  return { kind: "ask", query };
 }
 
 export function refuse(refusal: RecoveryRefusal): RecoveryStep {

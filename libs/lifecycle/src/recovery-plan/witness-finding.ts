@@ -1,10 +1,10 @@
 import { hexId } from "@quorate/base";
-import { awaitedRecovery, compareLogEnds, isSameCluster } from "@quorate/lineage";
+import { missingRecoveryEntry, compareLogEnds, isSameCluster } from "@quorate/lineage";
 import { hasVote, includesMajority } from "@quorate/quorum";
-import type { FoundData, Survey } from "../recovery";
+import type { SurveyedCopy, Survey } from "../recovery";
 import type { VoterNote, WitnessReading } from "./witness-reading";
 
-type ChosenCopy = Pick<FoundData, "name" | "memberId" | "revision" | "last" | "lineage">;
+type ChosenCopy = Pick<SurveyedCopy, "name" | "memberId" | "revision" | "last" | "lineage">;
 
 /** The half of the voters that has claimed the witness, and so has served alone. */
 interface WitnessClaim {
@@ -31,7 +31,7 @@ export type WitnessFinding =
  *
  * @returns `undefined` if the cluster has no witness.
  */
-export function judgeWitness(
+export function evaluateWitness(
   { objects, notes: allNotes }: WitnessReading,
   chosen: ChosenCopy,
   members: Survey["members"],
@@ -44,7 +44,7 @@ export function judgeWitness(
     claimed[0] ??
     objects[0];
   if (worstObject === undefined) return undefined;
-  if (awaitedRecovery(chosen.lineage, chosen.last) !== undefined) return { kind: "outdated-object" };
+  if (missingRecoveryEntry(chosen.lineage, chosen.last) !== undefined) return { kind: "outdated-object" };
   if (typeof worstObject === "string") return { kind: "unreadable", error: worstObject };
   if (worstObject.kind === "missing") return { kind: "missing" };
   const nameOf = (id: bigint): string => members.find((member) => member.id === id)?.name ?? hexId(id);
@@ -55,7 +55,7 @@ export function judgeWitness(
   const majorityRisk = { areOthersMajority: areOthersMajority(chosen, members) };
   if (worstObject.kind === "open") return { kind: "open", ...majorityRisk };
   const half = worstObject.half.map(nameOf);
-  const [stop] = harmlessStops({ objects, notes }, chosen, members);
+  const [stop] = findCleanStopNotes({ objects, notes }, chosen, members);
   if (stop !== undefined) return { kind: "stopped-without-writes", half, stoppedAt: stop.writtenAt };
   const { claimedAt } = worstObject;
   return isOwn(worstObject.half)
@@ -68,7 +68,7 @@ export function provesLoss(finding: WitnessFinding | undefined): boolean {
 }
 
 /** Returns the last witness notes of the half that has served alone, if it has shut down cleanly, and the chosen copy has all that it committed. */
-export function harmlessStops(
+export function findCleanStopNotes(
   { objects, notes }: WitnessReading,
   chosen: ChosenCopy,
   members: Survey["members"],

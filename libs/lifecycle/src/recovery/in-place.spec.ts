@@ -1,15 +1,15 @@
 import { lossIndexOf } from "@quorate/lineage";
 import { FAILED_OVER, REQUEST } from "../../testing/recovered-cluster";
-import { CORRUPTION, FORK, LINEAGE, RUN } from "../../testing/starting-member";
+import { CORRUPTION, FORK, LINEAGE, USED_RECORD } from "../../testing/starting-member";
 import { OBSTACLE_TEXTS } from "../advice";
 import type { DiskState } from "../facts";
-import { afterRecovery, findObstacle, createSourceIntent, type Obstacle } from "./in-place";
+import { recordAfterRecovery, findObstacle, createSourceIntent, type IntentObstacle } from "./in-place";
 
 describe("the source of a recovery", () => {
   const obstacle = (isFailover: boolean, log: object = {}, directory: Partial<DiskState> = {}) =>
     findObstacle(
       createSourceIntent({ ...REQUEST, isFailover }),
-      { record: RUN, ...directory },
+      { record: USED_RECORD, ...directory },
       { memberId: 1n, cluster: "c", clusterId: 8n, last: FORK, readAt: 6000, ...log },
     );
 
@@ -20,7 +20,7 @@ describe("the source of a recovery", () => {
     ).toBeUndefined();
   });
 
-  it.each<[string, object, Partial<DiskState>, Obstacle]>([
+  it.each<[string, object, Partial<DiskState>, IntentObstacle]>([
     ["its log has lost entries", { last: { term: 2, index: 9 } }, {}, "log-changed"],
     ["its log has grown", { last: { term: 2, index: 11 } }, {}, "log-changed"],
     ["its data are of another cluster", { clusterId: 6n }, {}, "other-cluster"],
@@ -49,7 +49,7 @@ describe("the source of a recovery", () => {
 describe("a member after a recovery in place", () => {
   it("is no longer on its way back from a cancelled recovery", () => {
     const cancellation = { state: "cancelled", recovery: { clusterId: 8n, orderedAt: 1000 } } as const;
-    const record = afterRecovery({ ...RUN, cancellation }, createSourceIntent({ ...REQUEST, isFailover: false }));
+    const record = recordAfterRecovery({ ...USED_RECORD, cancellation }, createSourceIntent({ ...REQUEST, isFailover: false }));
     expect(record.cancellation).toEqual({ state: "none" });
   });
 });

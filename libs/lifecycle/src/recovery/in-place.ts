@@ -39,7 +39,7 @@ export interface RecoveryRequest extends Pick<RecoveryIntent, "sites" | "peerUrl
 }
 
 /** Why a recovery intent must be dropped: the data are not those that the operator was shown. */
-export type Obstacle = "unreadable" | "other-cluster" | "corrupt" | "log-changed" | "retired" | "late";
+export type IntentObstacle = "unreadable" | "other-cluster" | "corrupt" | "log-changed" | "retired" | "late";
 
 /** Returns the recovery intent that the source stores. */
 export function createSourceIntent(request: RecoveryRequest): RecoveryIntent {
@@ -60,7 +60,7 @@ export function findObstacle(
   { lineage, isSource }: RecoveryIntent,
   { record, corruption }: Pick<DiskState, "record" | "corruption">,
   log: QueryResponses["log"],
-): Obstacle | undefined {
+): IntentObstacle | undefined {
   if (log === "unreadable") return "unreadable";
   // An earlier attempt has changed the log already.
   if (log.clusterId === lineage.clusterId) return undefined;
@@ -77,7 +77,7 @@ export function findObstacle(
 }
 
 /** Returns the record once the data belong to the new cluster. A stored intent stays in it until {@link withoutRecoveryIntent}. */
-export function afterRecovery(record: MemberRecord, intent: RecoveryIntent): MemberRecord {
+export function recordAfterRecovery(record: MemberRecord, intent: RecoveryIntent): MemberRecord {
   const { identity, addresses, recovery } = record;
   const { lineage, formerPeers = addresses.formerPeers } = intent;
   const { clusterId } = lineage;

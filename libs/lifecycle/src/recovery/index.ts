@@ -7,10 +7,10 @@ export {
   BACKUP,
   findSignOfLife,
   copyFieldsFromRecord,
-  type FoundData,
-  type Gap,
+  type SurveyedCopy,
+  type SurveyGap,
   type KnownMember,
   type SignOfLife,
   type Survey,
 } from "./survey";
-export { buildSurvey, membersToQuery, withName, type SurveyResponse } from "./survey-answers";
+export { buildSurvey, membersToQuery, withDisplayName, type SurveyResponse } from "./survey-answers";

@@ -1,11 +1,11 @@
 import { findAncestor, isSameCluster, findDivergence } from "@quorate/lineage";
 import { computeLoss, type Loss } from "./losses";
 import { mostUpToDateFirst } from "./rank-copies";
-import { majorityAmong, type FoundData, type Survey } from "./survey";
+import { majorityAmong, type SurveyedCopy, type Survey } from "./survey";
 
 /** Writes that `copy` has, and that a recovery from another copy drops. */
 export interface LostWrites {
-  readonly copy: FoundData;
+  readonly copy: SurveyedCopy;
   readonly loss: Loss;
   /** Whether the loss matters. False if the writes were never acknowledged, or if they are only in an old backup of another cluster. */
   readonly isSerious: boolean;
@@ -13,7 +13,7 @@ export interface LostWrites {
 
 /** What is lost, or may be, if `chosen` becomes the cluster. */
 export interface LossReport {
-  readonly chosen: FoundData;
+  readonly chosen: SurveyedCopy;
   readonly lost: readonly LostWrites[];
   /** The members that may have later writes, because they could not be queried, or only in part. */
   readonly unseen: readonly string[];
@@ -29,10 +29,10 @@ export interface LossReport {
 
 /** What would be lost if the operator chose another copy. */
 export interface Alternative {
-  readonly chosen: FoundData;
+  readonly chosen: SurveyedCopy;
   readonly lost: readonly LostWrites[];
   /** Whether any other copy has writes that this one lacks. That includes what an earlier recovery gave up, which `lost` leaves out. */
-  readonly lacksAny: boolean;
+  readonly lacksAnyWrites: boolean;
 }
 
 /**
@@ -40,17 +40,17 @@ export interface Alternative {
  *
  * @param keepsSide True if the operator has chosen a side of a split brain. Then neither another copy nor a plain restart is an alternative.
  */
-export function reportLosses(chosen: FoundData, survey: Survey, keepsSide = false): LossReport {
+export function reportLosses(chosen: SurveyedCopy, survey: Survey, keepsSide = false): LossReport {
   const copies = mostUpToDateFirst(survey.copies);
   const lost = findLostWrites(chosen, copies);
-  const withoutChosen = (all: readonly FoundData[]): FoundData[] => all.filter((copy) => copy !== chosen);
-  const addsNothing = (copy: FoundData): boolean => computeLoss(copy, chosen) === undefined;
+  const withoutChosen = (all: readonly SurveyedCopy[]): SurveyedCopy[] => all.filter((copy) => copy !== chosen);
+  const addsNothing = (copy: SurveyedCopy): boolean => computeLoss(copy, chosen) === undefined;
   const unseen = [
     ...survey.gaps.filter(({ memberId }) => memberId !== undefined),
-    ...withoutChosen(survey.copies).filter((copy) => copy.mayHaveMore === true && addsNothing(copy)),
+    ...withoutChosen(survey.copies).filter((copy) => copy.mayHaveLongerLog === true && addsNothing(copy)),
   ];
   const uncompared = withoutChosen(copies)
-    .filter((copy) => copy.mayHaveMore !== true && addsNothing(copy))
+    .filter((copy) => copy.mayHaveLongerLog !== true && addsNothing(copy))
     .filter(({ changes }) => findDivergence(changes, chosen.changes) === undefined);
   const choices = !keepsSide && lost.some(({ isSerious }) => isSerious) ? withoutChosen(copies) : [];
   return {
@@ -62,13 +62,13 @@ export function reportLosses(chosen: FoundData, survey: Survey, keepsSide = fals
     alternatives: choices.map((choice) => ({
       chosen: choice,
       lost: findLostWrites(choice, copies),
-      lacksAny: copies.some((other) => other !== choice && computeLoss(other, choice) !== undefined),
+      lacksAnyWrites: copies.some((other) => other !== choice && computeLoss(other, choice) !== undefined),
     })),
     restartable: keepsSide ? undefined : findRestartable(survey),
   };
 }
 
-function findLostWrites(chosen: FoundData, copies: readonly FoundData[]): LostWrites[] {
+function findLostWrites(chosen: SurveyedCopy, copies: readonly SurveyedCopy[]): LostWrites[] {
   return copies.flatMap((copy) => {
     const loss = copy === chosen ? undefined : computeLoss(copy, chosen);
     if (loss === undefined || wasGivenUp(copy, chosen, loss)) return [];
@@ -80,14 +80,14 @@ function findLostWrites(chosen: FoundData, copies: readonly FoundData[]): LostWr
 }
 
 /** Whether an earlier recovery or restore has already left the `other` data behind, so that this choice changes nothing for them. */
-function wasGivenUp(other: FoundData, chosen: FoundData, { kind }: Loss): boolean {
+function wasGivenUp(other: SurveyedCopy, chosen: SurveyedCopy, { kind }: Loss): boolean {
   if (other.quarantined === undefined || chosen.quarantined !== undefined) return false;
   // A backup may be older than the data.
   if (chosen.backupCreatedAt !== undefined) return findAncestor(chosen.lineage, other.lineage) !== undefined;
   return kind !== "successor" && !isSameCluster(other.lineage, chosen.lineage);
 }
 
-function isSuccessorMissing(chosen: FoundData, copies: readonly FoundData[]): boolean {
+function isSuccessorMissing(chosen: SurveyedCopy, copies: readonly SurveyedCopy[]): boolean {
   const isReplaced = copies.some(
     ({ retiredAs, lineage }) => retiredAs === "replaced" && isSameCluster(lineage, chosen.lineage),
   );

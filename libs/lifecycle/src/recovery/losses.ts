@@ -14,7 +14,7 @@ import {
   type Relation,
 } from "@quorate/lineage";
 import { mayPrecedeRestore } from "./rank-copies";
-import type { FoundData } from "./survey";
+import type { SurveyedCopy } from "./survey";
 
 /** The writes that one copy has, and the chosen copy lacks. They end with the last revision of that copy. */
 export type Loss =
@@ -27,7 +27,7 @@ export type Loss =
   | { readonly kind: "unrelated" };
 
 /** Returns which writes of `other` are lost if `chosen` becomes the cluster, or `undefined` if none are. */
-export function computeLoss(other: FoundData, chosen: FoundData): Loss | undefined {
+export function computeLoss(other: SurveyedCopy, chosen: SurveyedCopy): Loss | undefined {
   const relation = compareCopies(other, chosen);
   if (relation === "unrelated") return { kind: "unrelated" };
   if ((relation === "behind" || relation === "equal") && mayPrecedeRestore(chosen, other))
@@ -45,10 +45,10 @@ export function computeLoss(other: FoundData, chosen: FoundData): Loss | undefin
   };
 }
 
-function lossInOneCluster(other: FoundData, chosen: FoundData, relation: Relation): Loss | undefined {
+function lossInOneCluster(other: SurveyedCopy, chosen: SurveyedCopy, relation: Relation): Loss | undefined {
   const divergence = findDivergence(other.changes, chosen.changes);
   // Only after disks have gone back in time does the newer log have fewer revisions than another member has applied.
-  const isFullyApplied = (chosen.unappliedEntries ?? 0) === 0 && chosen.mayHaveMore !== true;
+  const isFullyApplied = (chosen.unappliedEntries ?? 0) === 0 && chosen.mayHaveLongerLog !== true;
   const lacksRevisions = isFullyApplied && (other.committed?.revision ?? 0) > chosen.revision;
   if ((relation === "behind" || relation === "equal") && lacksRevisions)
     return { kind: "acknowledged", fromRevision: undefined, isExact: false };
@@ -63,7 +63,7 @@ function lossInOneCluster(other: FoundData, chosen: FoundData, relation: Relatio
   if (divergence !== undefined || relation === "diverged")
     return { kind: "acknowledged", fromRevision: undefined, isExact: false };
   // The chosen log is a prefix of the other one, except for entries of an earlier term that were never committed.
-  const isPrefix = chosen.last.term === other.last.term && chosen.mayHaveMore !== true;
+  const isPrefix = chosen.last.term === other.last.term && chosen.mayHaveLongerLog !== true;
   const lastSharedRevision = isPrefix ? chosen.revision : chosen.committed?.revision;
   const isExact = lastSharedRevision === chosen.revision && (chosen.unappliedEntries ?? 0) === 0;
   return { kind: "acknowledged", fromRevision: lastSharedRevision === undefined ? undefined : lastSharedRevision + 1, isExact };

@@ -4,13 +4,13 @@ import { ACTIVE_RECORD, NONE, type Retired } from "../record";
 import { reportLosses } from "./loss-report";
 import { computeLoss, type Loss } from "./losses";
 import { mayPrecedeRestore, mostUpToDateFirst } from "./rank-copies";
-import { findSignOfLife, copyFieldsFromRecord, type FoundData, type Survey } from "./survey";
+import { findSignOfLife, copyFieldsFromRecord, type SurveyedCopy, type Survey } from "./survey";
 
-const printed = (chosen: FoundData, survey: Survey): string[] => lossLines(reportLosses(chosen, survey));
+const printed = (chosen: SurveyedCopy, survey: Survey): string[] => lossLines(reportLosses(chosen, survey));
 const members = ["m1", "m2", "m3", "m3"].map((name, at) => ({
   ...{ id: BigInt(at + 1), name, peerUrls: [], clientUrls: [], role: roleOfLearnerFlag(at === 3) },
 }));
-const copy = (name: string, term: number, index: number, more: Partial<FoundData> = {}): FoundData => ({
+const copy = (name: string, term: number, index: number, more: Partial<SurveyedCopy> = {}): SurveyedCopy => ({
   ...{ name, memberId: members.find((member) => member.name === name)?.id, where: "" },
   ...{ lineage: { clusterId: 1n, ancestors: [] }, revision: index, last: { term, index } },
   ...more,
@@ -21,16 +21,16 @@ const recovered = {
   ancestors: [{ clusterId: 1n, fork: { term: 2, index: 10, revision: 10 } }],
 };
 /** A stopped directory, with one letter for the changes of each revision from 2 on. All of them are committed, unless `more` says otherwise. */
-const directory = (name: string, term: number, changes: string, more: Partial<FoundData> = {}): FoundData =>
+const directory = (name: string, term: number, changes: string, more: Partial<SurveyedCopy> = {}): SurveyedCopy =>
   copy(name, term, changes.length + 1, {
     changes: { fromRevision: 2, hashes: Array.from(changes, (letter) => letter.charCodeAt(0)) },
     committed: { index: changes.length + 1, revision: changes.length + 1 },
     ...more,
   });
-const left: Survey = { members, copies: [], gaps: [], running: [1n], led: undefined };
+const left: Survey = { members, copies: [], gaps: [], running: [1n], memberWithLeader: undefined };
 
 describe("the copies of a cluster", () => {
-  it.each<[string, FoundData, FoundData]>([
+  it.each<[string, SurveyedCopy, SurveyedCopy]>([
     ["a later term before a longer log", copy("a", 3, 10), copy("b", 2, 20)],
     ["a longer log in the same term", copy("a", 2, 11), copy("b", 2, 10, { directory: "b" })],
     ["a folder before an equal copy elsewhere", copy("a", 2, 10, { directory: "a" }), copy("b", 2, 10)],
@@ -90,7 +90,7 @@ describe("the copies of a cluster", () => {
       { running: [1n, 2n], joint: { incoming: [1n, 2n], outgoing: [1n, 3n] } },
       undefined,
     ],
-    ["there is a leader", { led: "m1" }, "m1 has a leader"],
+    ["there is a leader", { memberWithLeader: "m1" }, "m1 has a leader"],
   ])("tell whether the cluster lives if %s", (_scene, found, reason) => {
     const sign = findSignOfLife({ ...left, ...found });
     expect(sign && signOfLifeText(sign)).toBe(reason);
@@ -117,7 +117,7 @@ describe("the copies of a cluster", () => {
     ]);
   });
 
-  it.each<[string, FoundData, FoundData, RegExp]>([
+  it.each<[string, SurveyedCopy, SurveyedCopy, RegExp]>([
     [
       "equal ends with other writes",
       directory("m1", 2, "abc"),
@@ -220,7 +220,7 @@ it.each<[Partial<Retired> | undefined, object]>([
 describe("data that were quarantined", () => {
   const marked = { lineage: { clusterId: 1n, mark: 5, ancestors: [] } };
 
-  it.each<[string, Partial<FoundData>, Partial<FoundData>, boolean]>([
+  it.each<[string, Partial<SurveyedCopy>, Partial<SurveyedCopy>, boolean]>([
     ["a higher revision without marks", { quarantined }, { revision: 11 }, true],
     ["the same revision without marks", { quarantined }, {}, false],
     ["a higher revision with the same mark", { quarantined, ...marked }, { revision: 11, ...marked }, false],
@@ -240,7 +240,7 @@ describe("data that were quarantined", () => {
 
   it("are named as lost unless an earlier recovery or restore has given them up", () => {
     const unrelated = { lineage: { clusterId: 7n, ancestors: [] } };
-    const lines = (chosen: Partial<FoundData>, other: Partial<FoundData>) => {
+    const lines = (chosen: Partial<SurveyedCopy>, other: Partial<SurveyedCopy>) => {
       const copies = [copy("a", 2, 10, chosen), copy("b", 2, 12, { quarantined, ...other })];
       return printed(copies[0]!, { ...left, copies }).filter((line) => line.startsWith("LOST")).length;
     };
@@ -263,7 +263,7 @@ describe("the loss of a choice", () => {
   const vague = { lineage: { clusterId: 2n, ancestors: [{ clusterId: 1n }] } };
   const restored = { lineage: { clusterId: 1n, mark: 5, ancestors: [] } };
 
-  it.each<[string, FoundData, FoundData, Loss | undefined]>([
+  it.each<[string, SurveyedCopy, SurveyedCopy, Loss | undefined]>([
     ["nothing up to the fork", successor, copy("b", 2, 10), undefined],
     ["what may come after the fork", successor, copy("b", 2, 12), from(11)],
     ["anything if the fork is unknown", copy("a", 1, 1, vague), copy("b", 2, 12), from(undefined)],
@@ -318,7 +318,7 @@ describe("the loss of a choice", () => {
     ],
     [
       "what follows its commit if its log may be longer",
-      copy("a", 2, 10, { ...committing(8), mayHaveMore: true }),
+      copy("a", 2, 10, { ...committing(8), mayHaveLongerLog: true }),
       copy("b", 2, 12),
       from(9),
     ],
@@ -345,7 +345,7 @@ describe("the loss of a choice", () => {
     expect(computeLoss(other, chosen)).toEqual(loss);
   });
 
-  it.each<[string, Partial<FoundData>, RegExp]>([
+  it.each<[string, Partial<SurveyedCopy>, RegExp]>([
     [
       "entries that a running member has not applied",
       { last: { term: 2, index: 14 }, unappliedEntries: 2 },
@@ -363,12 +363,12 @@ describe("the loss of a choice", () => {
     ],
     [
       "a member that may have more",
-      { last: { term: 2, index: 9 }, mayHaveMore: true },
+      { last: { term: 2, index: 9 }, mayHaveLongerLog: true },
       /^May be lost: .* only b received/,
     ],
     [
       "a member that has more only once",
-      { mayHaveMore: true },
+      { mayHaveLongerLog: true },
       /^LOST: [^|]*\|With --use b, no copy above has more\.$/,
     ],
   ])("names %s", (_, other, text) => {
@@ -385,7 +385,7 @@ describe("the loss of a choice", () => {
   });
 
   it("names no doubt about the chosen copy itself, a missing backup, or a successor that was found", () => {
-    const copies = [copy("a", 2, 10, { mayHaveMore: true })];
+    const copies = [copy("a", 2, 10, { mayHaveLongerLog: true })];
     expect(printed(copies[0]!, { ...left, copies, gaps: [{ name: "backup", why: "" }] })).toEqual([]);
     const replaced = copy("b", 2, 10, { retiredAs: "replaced" });
     expect(printed(replaced, { ...left, copies: [replaced, successor] }).join()).not.toMatch(

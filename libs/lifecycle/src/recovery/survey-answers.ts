@@ -2,12 +2,12 @@ import { hexId } from "@quorate/base";
 import { isSameCluster } from "@quorate/lineage";
 import { hasVote } from "@quorate/quorum";
 import { mostUpToDateFirst } from "./rank-copies";
-import type { FoundData, Gap, KnownMember, Survey } from "./survey";
+import type { SurveyedCopy, SurveyGap, KnownMember, Survey } from "./survey";
 
 /** What a survey learns from one directory, member or backup store. */
 export interface SurveyResponse {
-  readonly copy?: FoundData;
-  readonly gap?: Gap;
+  readonly copy?: SurveyedCopy;
+  readonly gap?: SurveyGap;
   readonly members?: readonly KnownMember[];
   readonly joint?: Survey["joint"];
   readonly witnessObjects?: Survey["witnessObjects"];
@@ -18,7 +18,7 @@ export interface SurveyResponse {
 }
 
 /** Returns the member with its id as its name if it has none, which is so until its first start. */
-export function withName(member: KnownMember): KnownMember {
+export function withDisplayName(member: KnownMember): KnownMember {
   return { ...member, name: member.name || hexId(member.id) };
 }
 
@@ -62,7 +62,7 @@ export function buildSurvey(responses: SurveyResponses, ignoresOtherClusters: bo
     copies: withUniqueNames(all.flatMap(({ copy }) => copy ?? [])),
     gaps: [...all.flatMap(({ gap }) => gap ?? []), ...missing],
     running: counted.flatMap((response) => (response.isRunning === true ? (memberIdOf(response) ?? []) : [])),
-    led: counted.find(({ hasLeader }) => hasLeader)?.copy?.name,
+    memberWithLeader: counted.find(({ hasLeader }) => hasLeader)?.copy?.name,
   };
 }
 
@@ -85,7 +85,7 @@ function deduplicate(responses: readonly SurveyResponse[]): SurveyResponse[] {
 }
 
 /** Numbers the copies that share a name, so that `--use` can choose each. The most up-to-date one keeps the plain name. */
-function withUniqueNames(copies: readonly FoundData[]): FoundData[] {
+function withUniqueNames(copies: readonly SurveyedCopy[]): SurveyedCopy[] {
   const ranked = mostUpToDateFirst(copies);
   return copies.map((copy) => {
     const rank = ranked.filter(({ name }) => name === copy.name).indexOf(copy);

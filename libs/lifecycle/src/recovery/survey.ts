@@ -1,4 +1,4 @@
-import { awaitedRecovery, type Copy } from "@quorate/lineage";
+import { missingRecoveryEntry, type Copy } from "@quorate/lineage";
 import {
   hasVote,
   includesMajority,
@@ -9,7 +9,7 @@ import {
 import { lineageOf, retirementIn, type MemberRecord, type Retired } from "../record";
 
 /** The data of a member, or a backup, as `quorate recover` has found them. */
-export interface FoundData extends Copy {
+export interface SurveyedCopy extends Copy {
   /** The member's name, "backup", or for quarantined data the member's name and their directory. */
   readonly name: string;
   /** `undefined` for a backup, and for quarantined data: no member can vote with them. */
@@ -28,7 +28,7 @@ export interface FoundData extends Copy {
     readonly memberId?: bigint;
   };
   /** Set if the copy's log may be longer than `last`. At its client address, a member may report only its term and its commit index. */
-  readonly mayHaveMore?: boolean;
+  readonly mayHaveLongerLog?: boolean;
   /** The path of the member's data directory, if that is on this machine. */
   readonly directory?: string;
   /** When a backup was made, in milliseconds since 1970. */
@@ -43,7 +43,7 @@ export interface FoundData extends Copy {
 export function copyFieldsFromRecord(
   record: MemberRecord,
   clusterId: bigint,
-): Pick<FoundData, "lineage" | "retiredAs" | "hasOwnWrites"> {
+): Pick<SurveyedCopy, "lineage" | "retiredAs" | "hasOwnWrites"> {
   const { state, extraWrites } = retirementIn(record, clusterId) ?? {};
   // The extra writes of a replaced member are those that its successor lacks, not those that its own cluster lacks.
   const hasOwnWrites = state === "diverged" || (state !== "replaced" && extraWrites !== undefined);
@@ -51,16 +51,16 @@ export function copyFieldsFromRecord(
 }
 
 /** A member or a store of backups whose data could not be seen. */
-export interface Gap {
+export interface SurveyGap {
   readonly name: string;
   readonly memberId?: bigint | undefined;
   readonly why: string;
   /** Set if a process runs at its addresses, and may have data. */
   readonly mayRun?: boolean;
   /** A sentence that tells the operator how to make the data readable. Set if they are known to exist, but can't be read. */
-  readonly need?: string;
+  readonly howToRead?: string;
   /** For backups: the highest revision that they are known to have. A disk with this revision doesn't need them. */
-  readonly reach?: number | undefined;
+  readonly highestRevision?: number | undefined;
 }
 
 export interface KnownMember extends StandbyFlag {
@@ -78,12 +78,12 @@ export interface Survey {
   readonly joint?: VoterSets<bigint> | undefined;
   /** The witness keys of the voters. A joint configuration may have two. */
   readonly witnessObjects?: readonly string[] | undefined;
-  readonly copies: readonly FoundData[];
-  readonly gaps: readonly Gap[];
+  readonly copies: readonly SurveyedCopy[];
+  readonly gaps: readonly SurveyGap[];
   /** The ids of the members that run with their data. Names don't count: during a healing, a voter and a learner share one. */
   readonly running: readonly bigint[];
   /** The name of a member that says it has a leader. */
-  readonly led: string | undefined;
+  readonly memberWithLeader: string | undefined;
 }
 
 export const BACKUP = "backup";
@@ -95,11 +95,11 @@ export type SignOfLife =
 
 /** Returns why the cluster must not be recovered, whatever copy is chosen. */
 export function findSignOfLife(survey: Survey): SignOfLife | undefined {
-  const { copies, gaps, led: memberWithLeader } = survey;
+  const { copies, gaps, memberWithLeader } = survey;
   if (memberWithLeader !== undefined) return { kind: "leader", seenBy: memberWithLeader };
   // Members that wait for the first entry of an earlier recovery can't elect a leader, however many they are.
   const running = survey.running.filter(
-    (id) => !copies.some(({ memberId, lineage, last }) => memberId === id && awaitedRecovery(lineage, last)),
+    (id) => !copies.some(({ memberId, lineage, last }) => memberId === id && missingRecoveryEntry(lineage, last)),
   );
   const voters = majorityAmong(
     [...running, ...gaps.map(({ mayRun, memberId }) => (mayRun ? memberId : undefined))],

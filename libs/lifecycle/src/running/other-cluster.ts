@@ -1,15 +1,15 @@
 import type { OtherCluster } from "../facts";
-import type { Stranger } from "../observations";
+import type { ForeignCluster } from "../observations";
 import type { Conflict } from "../split-brain";
 
 /** Another cluster that a running member has detected. "ignored-successor" means that a recovery has replaced this cluster's id, but this cluster was restored on purpose. */
-export type Encounter = Conflict | Stranger | { readonly kind: "ignored-successor"; readonly where: string };
+export type DetectedCluster = Conflict | ForeignCluster | { readonly kind: "ignored-successor"; readonly where: string };
 
 /**
  * Whether a member stays ready while it sees another cluster. If both clusters may take writes, it doesn't: a load balancer would spread
  * the clients over both.
  */
-export function staysReady(detected: Encounter): boolean {
+export function staysReady(detected: DetectedCluster): boolean {
   switch (detected.kind) {
     case "fenced":
     case "ignored-successor":
@@ -29,7 +29,7 @@ export function staysReady(detected: Encounter): boolean {
 }
 
 /** Converts a detected cluster to the form that the health pages, `quorate doctor` and other members read. They take `mayBeIdle` to mean "stays ready". */
-export function toOtherCluster(detected: Encounter): OtherCluster {
+export function toOtherCluster(detected: DetectedCluster): OtherCluster {
   const url = ("where" in detected ? detected.where : undefined) ?? "an unknown address";
   const mayBeIdle = staysReady(detected);
   switch (detected.kind) {

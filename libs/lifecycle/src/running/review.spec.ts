@@ -1,14 +1,14 @@
 import { AFTER_FAILOVER } from "../../testing/recovered-cluster";
 import {
-  activeWith,
+  activeRecordWith,
   effectsOf,
   NO_EFFECT,
   noticeOfM2,
   OWN_LINEAGE,
-  reviewed,
+  runReview,
 } from "../../testing/running-member";
-import { FLAGS, serverInfo, LINEAGE, RUN, says, withAdvice } from "../../testing/starting-member";
-import type { InitialMemberResponse, Notice } from "../facts";
+import { FLAGS, serverInfo, LINEAGE, USED_RECORD, matchesText, withAdvice } from "../../testing/starting-member";
+import type { InitialMemberResponse, PeerLeaderNotice } from "../facts";
 
 const stranger = (name: string, leader?: bigint) =>
   noticeOfM2({ name, leader, lineage: { clusterId: 4n, ancestors: [] } });
@@ -17,27 +17,27 @@ describe("a forced member", () => {
   it("believes a peer that meets a cluster with a leader, and doesn't repeat it", () => {
     const rival = { url: "http://m3", isSuccessor: false };
     const notices = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: OWN_LINEAGE, rival }];
-    expect(reviewed({ responses: { notices } })).toEqual({
+    expect(runReview({ responses: { notices } })).toEqual({
       otherCluster: rival,
-      meetsOtherBrokers: false,
+      seesOtherBrokers: false,
       changes: [],
     });
   });
 
   it("leaves the others time to give way before it reports them", () => {
-    const found = reviewed({ responses: { serverInfos: [serverInfo("m2")] }, metMs: 0 });
-    expect(found).toEqual({ meetsOtherBrokers: true, changes: [] });
+    const found = runReview({ responses: { serverInfos: [serverInfo("m2")] }, otherBrokersSeenMs: 0 });
+    expect(found).toEqual({ seesOtherBrokers: true, changes: [] });
   });
 });
 
 describe("a running member", () => {
   it("restarts for an order of `quorate recover`", () => {
-    expect(reviewed({ hasRecoveryIntent: true })).toEqual({ restarts: true });
+    expect(runReview({ hasRecoveryIntent: true })).toEqual({ restarts: true });
   });
 
   it("reports another cluster on its brokers at once, and as a rival only if that has a leader", () => {
     const other = { isSuccessor: false, isUnrelated: true };
-    const met = (...notices: Notice[]) => reviewed({ responses: { notices }, metMs: 0 });
+    const met = (...notices: PeerLeaderNotice[]) => runReview({ responses: { notices }, otherBrokersSeenMs: 0 });
     expect(met(stranger("m4"))).toMatchObject({
       otherCluster: { ...other, url: "m4", mayBeIdle: true },
       rival: undefined,
@@ -48,19 +48,19 @@ describe("a running member", () => {
   it("believes neither its own notice nor that of another cluster about a rival", () => {
     const rival = { url: "http://m3", isSuccessor: false };
     const notices = [noticeOfM2({}), noticeOfM2({ sender: 1n, rival }), { ...stranger("m4"), rival }];
-    expect(reviewed({ responses: { notices } }).otherCluster).toHaveProperty("url", "m4");
+    expect(runReview({ responses: { notices } }).otherCluster).toHaveProperty("url", "m4");
     const told = [...notices, noticeOfM2({ rival })];
-    expect(reviewed({ responses: { notices: told } }).otherCluster).toEqual(rival);
+    expect(runReview({ responses: { notices: told } }).otherCluster).toEqual(rival);
   });
 
   it("forgets a former peer that is a member again", () => {
-    const record = activeWith({ formerPeers: ["a", "b"] });
+    const record = activeRecordWith({ formerPeers: ["a", "b"] });
     const members = ["c", "a"].map((url) => ({ id: 2n, peerUrls: [url] }));
-    expect(effectsOf(reviewed({ record, members }))).toEqual({
+    expect(effectsOf(runReview({ record, members }))).toEqual({
       changes: [{ kind: "set-addresses", addresses: { formerPeers: ["b"] } }],
       restarts: false,
     });
-    expect(effectsOf(reviewed({ record, members: members.slice(0, 1) }))).toEqual(NO_EFFECT);
+    expect(effectsOf(runReview({ record, members: members.slice(0, 1) }))).toEqual(NO_EFFECT);
   });
 });
 
@@ -70,13 +70,13 @@ describe("a member without a leader", () => {
     const begun = { kind: "begun", agreement: undefined, copy } as const;
     const after = (...responses: (InitialMemberResponse | undefined)[]) => {
       const initialMembers = responses.map((response, at) => ({ id: 2n, name: `m${9 - at}`, response }));
-      return reviewed({ responses: { initialMembers } }, 3, false);
+      return runReview({ responses: { initialMembers } }, 3, false);
     };
     expect(effectsOf(after(begun, undefined))).toEqual(NO_EFFECT);
     expect(withAdvice(after(begun, begun).refusal)).toMatchObject({
       reason: { kind: "voters-began-other-cluster", cluster: "c", voters: [{ name: "m9" }, { name: "m8" }] },
       remedy: { kind: "choose-data" },
-      ...says(/^m9 .*, m8 .* began another cluster named c, without .*revision 5, raft index 9/),
+      ...matchesText(/^m9 .*, m8 .* began another cluster named c, without .*revision 5, raft index 9/),
     });
   });
 
@@ -87,15 +87,15 @@ describe("a member without a leader", () => {
       name: `m${id}`,
       response: { kind: "begun", agreement: undefined, copy: { ...own, ...LINEAGE } } as const,
     }));
-    const writes = { after: 0, isUnused: true, lacks: () => false };
+    const writes = { writtenAfter: 0, isUnused: true, lacksEntry: () => false };
     expect(
       effectsOf(
-        reviewed({
+        runReview({
           flags: FLAGS,
-          record: RUN,
-          metMs: 0,
+          record: USED_RECORD,
+          otherBrokersSeenMs: 0,
           lineage: AFTER_FAILOVER,
-          own,
+          ownStatus: own,
           writes,
           responses: { initialMembers },
         }),

@@ -1,9 +1,9 @@
 import { isMajority } from "@quorate/quorum";
 import { stillVacated } from "../addresses";
-import type { Notice, OtherCluster, ReviewInput, RunningMember, Surroundings } from "../facts";
-import { isUnledRestore, observe, otherRestores, restoredSides, type Observations } from "../observations";
+import type { PeerLeaderNotice, OtherCluster, ReviewInput, RunningMember, PeerGossip } from "../facts";
+import { isFreshRestore, observe, findOtherRestores, groupByRestorePoint, type Observations } from "../observations";
 import { mayBeClone, vacatedUrls, type RecordChange } from "../record";
-import { knowsNoWrite, reactAsPredecessor, reactAsSuccessor, type Reaction } from "../split-brain";
+import { isUnusedSinceRecovery, reactAsPredecessor, reactAsSuccessor, type Reaction } from "../split-brain";
 import { refuse, type Refusal } from "../step";
 import { toOtherCluster, staysReady } from "./other-cluster";
 
@@ -19,11 +19,11 @@ export interface Review extends Omit<Reaction, "conflict"> {
   /** The rival to name in this member's leader notices: see `PeerGossip`. */
   readonly rival?: OtherCluster | undefined;
   /** Whether the brokers of another cluster are visible. The host measures for how long this is true, and passes that in `otherBrokersSeenMs`. */
-  readonly meetsOtherBrokers?: boolean;
+  readonly seesOtherBrokers?: boolean;
   /** The members that were restored to another point. The host gives them to the next review. */
-  readonly otherRestores?: readonly Notice[] | undefined;
+  readonly otherRestores?: readonly PeerLeaderNotice[] | undefined;
   /** Further peer URLs that the broker may dial. Set only for a possible clone. */
-  readonly calls?: readonly string[] | undefined;
+  readonly urlsToDial?: readonly string[] | undefined;
 }
 
 /** Decides what a running member does about the other clusters of the same name that it sees. The host calls it periodically. */
@@ -36,23 +36,23 @@ export function review(input: ReviewInput): Review {
     const { conflict, ...effects } = reaction;
     // The serving side of a split brain would stay ready, so a third cluster matters more. The fenced side still reports the split brain.
     const thirdCluster = conflict?.kind === "serving" ? observations.thirdCluster : undefined;
-    return { ...effects, otherCluster: thirdCluster ?? (conflict && toOtherCluster(conflict)), calls: urlsToDial };
+    return { ...effects, otherCluster: thirdCluster ?? (conflict && toOtherCluster(conflict)), urlsToDial };
   }
   // A leader that doesn't list this member never contacts it, so the next start must ask for admission.
-  if (input.record.recovery.state === "following" && !input.own.hasLeader && observations.peers.includeLeader)
+  if (input.record.recovery.state === "following" && !input.ownStatus.hasLeader && observations.peers.hasLeader)
     return { restarts: true };
   if (observations.ignoredSuccessor !== undefined) {
     const rival = toOtherCluster({ kind: "ignored-successor", where: observations.ignoredSuccessor.where });
-    return { otherCluster: rival, rival, calls: urlsToDial };
+    return { otherCluster: rival, rival, urlsToDial };
   }
   // A restored member runs on, because the others would not learn of its restore point otherwise.
-  const refusal = isUnledRestore(input) ? undefined : refuseIfAbandoned(input, observations);
-  const foreignReport = reportForeignClusters(observations, input.metMs);
+  const refusal = isFreshRestore(input) ? undefined : refuseIfAbandoned(input, observations);
+  const foreignReport = reportForeignClusters(observations, input.otherBrokersSeenMs);
   return {
     ...foreignReport,
     ...reportRestores(input, foreignReport),
     ...(refusal ? { refusal } : { changes: pruneRecord(input, observations) }),
-    calls: urlsToDial,
+    urlsToDial,
   };
 }
 
@@ -61,9 +61,9 @@ export function review(input: ReviewInput): Review {
  *
  * @param lastReview The member's last review.
  */
-export function buildPeerGossip(member: Pick<RunningMember, "writes" | "record">, lastReview: Review): Surroundings {
+export function buildPeerGossip(member: Pick<RunningMember, "writes" | "record">, lastReview: Review): PeerGossip {
   const { vacated } = member.record.addresses;
-  return { vacated, rival: lastReview.rival, sideReport: lastReview.tells?.report, isUnused: knowsNoWrite(member) };
+  return { vacated, rival: lastReview.rival, sideReport: lastReview.outgoingReport?.report, isUnused: isUnusedSinceRecovery(member) };
 }
 
 function reportForeignClusters({ onSameBrokers, onOtherBrokers, peers }: Observations, otherBrokersSeenMs: number): Review {
@@ -74,24 +74,24 @@ function reportForeignClusters({ onSameBrokers, onOtherBrokers, peers }: Observa
   return {
     otherCluster: rival ?? peers.rivals[0] ?? report,
     rival,
-    meetsOtherBrokers: onOtherBrokers !== undefined,
+    seesOtherBrokers: onOtherBrokers !== undefined,
   };
 }
 
 /** Reports members that were restored to another point. At most one of the restored clusters has a leader, and that one stays ready. */
 function reportRestores(input: ReviewInput, { rival }: Review): Review {
-  const others = otherRestores(input);
+  const others = findOtherRestores(input);
   if (others.length === 0) return {};
   const otherCluster = {
     ...toOtherCluster({ kind: "unrelated", where: others[0]!.name, mayHaveLeader: rival !== undefined }),
-    restorePoints: restoredSides(input, others),
+    restorePoints: groupByRestorePoint(input, others),
   };
   return { otherCluster, otherRestores: others };
 }
 
 /** Makes the member exit if most other voters have begun another cluster, because its own will then never have a majority again. */
 function refuseIfAbandoned(
-  { flags, cluster, own }: RunningMember,
+  { flags, cluster, ownStatus: own }: RunningMember,
   { voters }: Observations,
 ): Refusal | undefined {
   const { copies, empty, unresponsive, inOtherCluster } = voters;
@@ -107,7 +107,7 @@ function refuseIfAbandoned(
 
 /** Returns the changes that drop obsolete entries from the record. */
 function pruneRecord(member: RunningMember, observations: Observations): RecordChange[] {
-  const { record, members, own } = member;
+  const { record, members, ownStatus: own } = member;
   const { addresses } = record;
   const changes: RecordChange[] = [];
   // A former peer that is listed again is dialed like any member. So the dialing ends if it is removed later.

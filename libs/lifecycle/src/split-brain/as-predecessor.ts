@@ -38,13 +38,13 @@ function adoptPeerVerdict(
 }
 
 function judgeNewRecovery(member: RunningMember, successor: Successor): Reaction {
-  const { writes, own } = member;
-  const { confirmedUntil: lossConfirmedUntil, fork } = successor;
+  const { writes, ownStatus: own } = member;
+  const { lossConfirmedUntil, fork } = successor;
   // Without the time of the recovery intent, a leader is the only sign of later writes.
   const hasKeptServing =
-    lossConfirmedUntil === undefined ? own.hasLeader : !writes.isUnused && writes.after > lossConfirmedUntil;
+    lossConfirmedUntil === undefined ? own.hasLeader : !writes.isUnused && writes.writtenAfter > lossConfirmedUntil;
   if (!hasKeptServing) return deferToNextStart(member, successor);
-  const verdict = outliveOrFence(successor, false, fork !== undefined && writes.lacks(fork));
+  const verdict = outliveOrFence(successor, false, fork !== undefined && writes.lacksEntry(fork));
   const changes = [verdictToChange(verdict, member.lineage, successor)];
   // Reporting the conflict makes the host review every second, so the next review soon notifies the successor.
   return verdict === "fence"
@@ -71,8 +71,8 @@ function keepServing(member: RunningMember, observations: Observations, successo
     ({ state, from }) => state === "used" && from === successor.recovery.clusterId,
   );
   if (isUsed) return { changes: [verdictToChange("fence", member.lineage, successor)], restarts: true };
-  const state = member.own.hasLeader ? "outlived" : "leaderless";
-  return { conflict: outlivingConflict(member, successor), tells: reportToSuccessor(member, observations, state, successor.recovery) };
+  const state = member.ownStatus.hasLeader ? "outlived" : "leaderless";
+  return { conflict: outlivingConflict(member, successor), outgoingReport: reportToSuccessor(member, observations, state, successor.recovery) };
 }
 
 function stayFenced(member: RunningMember, observations: Observations, otherSide: OtherSide): Reaction {
@@ -84,11 +84,11 @@ function stayFenced(member: RunningMember, observations: Observations, otherSide
     return { changes: [{ kind: "fence", own: member.lineage, otherSide: { ...otherSide, nextRevision } }] };
   return {
     conflict: { kind: "fenced", where: successor?.where },
-    tells: reportToSuccessor(member, observations, "fenced", otherSide),
+    outgoingReport: reportToSuccessor(member, observations, "fenced", otherSide),
   };
 }
 
-function outlivingConflict({ own: { hasLeader } }: RunningMember, { where }: Successor): Conflict {
+function outlivingConflict({ ownStatus: { hasLeader } }: RunningMember, { where }: Successor): Conflict {
   return { kind: "outliving", where, hasLeader };
 }
 
@@ -97,7 +97,7 @@ function reportToSuccessor(
   { successors }: Observations,
   state: SideReport["state"],
   { clusterId: about, orderedAt }: RecoveryId,
-): Reaction["tells"] {
+): Reaction["outgoingReport"] {
   return {
     report: { state, from: lineage.clusterId, about, orderedAt },
     urls: successors.map(({ where }) => where),

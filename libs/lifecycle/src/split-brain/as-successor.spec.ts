@@ -1,44 +1,44 @@
 import { withLossConfirmed } from "@quorate/lineage";
-import { NEW, REPLACED, reviewInCluster, SERVING, sideReport } from "../../testing/recovered-cluster";
+import { NEW_LINEAGE, REPLACED_ANCESTOR, reviewInCluster, SERVING, sideReport } from "../../testing/recovered-cluster";
 import { effectsOf, recordAfter } from "../../testing/running-member";
-import { FLAGS, serverInfo, RUN } from "../../testing/starting-member";
-import type { Notice, SideReport } from "../facts";
+import { FLAGS, serverInfo, USED_RECORD } from "../../testing/starting-member";
+import type { PeerLeaderNotice, SideReport } from "../facts";
 
 describe("a running member of a successor", () => {
-  const unused = { writes: { after: 0, isUnused: true, lacks: () => false } };
+  const unused = { writes: { writtenAfter: 0, isUnused: true, lacksEntry: () => false } };
   const hearing = (state: SideReport["state"]) => ({
     serverInfos: [serverInfo("m3")],
     sideReports: [sideReport(state)],
   });
 
   it("stops to go back if it is unused", () => {
-    const review = reviewInCluster(NEW, { ...unused, responses: hearing("outlived") });
+    const review = reviewInCluster(NEW_LINEAGE, { ...unused, responses: hearing("outlived") });
     const predecessorUrls = ["http://m3"];
     expect(effectsOf(review)).toEqual({
       changes: [{ kind: "check-cancellation", predecessorUrls }],
       restarts: true,
     });
-    expect(recordAfter(review, RUN)).toEqual({
-      ...RUN,
+    expect(recordAfter(review, USED_RECORD)).toEqual({
+      ...USED_RECORD,
       cancellation: { state: "checking", predecessorUrls },
     });
   });
 
   it.each(["leaderless", "fenced"] as const)("doesn't go back to a predecessor that is %s", (state) => {
-    const review = reviewInCluster(NEW, { ...unused, responses: hearing(state) });
+    const review = reviewInCluster(NEW_LINEAGE, { ...unused, responses: hearing(state) });
     expect(effectsOf(review)).toEqual({
       changes: [{ kind: "serve-in-split-brain", clusterId: 9n, otherSide: SERVING.otherSide }],
       restarts: false,
     });
-    expect(recordAfter(review, RUN)).toEqual({ ...RUN, splitBrain: SERVING });
+    expect(recordAfter(review, USED_RECORD)).toEqual({ ...USED_RECORD, splitBrain: SERVING });
   });
 
   it("tells only its peers that it stays, if it is unused and the other side is fenced", () => {
     const heard = hearing("fenced");
-    expect(reviewInCluster(NEW, { ...unused, responses: heard }).tells).toEqual({ report: sideReport("used"), urls: [] });
+    expect(reviewInCluster(NEW_LINEAGE, { ...unused, responses: heard }).outgoingReport).toEqual({ report: sideReport("used"), urls: [] });
     // On shared brokers the other side would read the notice too.
     const flags = { ...FLAGS, hasOwnBroker: false };
-    expect(reviewInCluster(NEW, { ...unused, responses: heard, flags }).tells).toBeUndefined();
+    expect(reviewInCluster(NEW_LINEAGE, { ...unused, responses: heard, flags }).outgoingReport).toBeUndefined();
   });
 
   it.each([
@@ -47,30 +47,30 @@ describe("a running member of a successor", () => {
     ["an earlier predecessor", { url: "http://m9" }, { split: "serving", mayBeIdle: true }],
   ])("reports only an unrelated cluster before the split brain, if a peer meets %s", (_, met, reported) => {
     const rival = { ...met, isSuccessor: false };
-    const notices: Notice[] = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: NEW, rival }];
-    expect(reviewInCluster(NEW, { responses: { ...hearing("fenced"), notices } })).toMatchObject({
+    const notices: PeerLeaderNotice[] = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: NEW_LINEAGE, rival }];
+    expect(reviewInCluster(NEW_LINEAGE, { responses: { ...hearing("fenced"), notices } })).toMatchObject({
       otherCluster: reported,
-      tells: { report: sideReport("used") },
+      outgoingReport: { report: sideReport("used") },
     });
   });
 
   it("serves on and says so if it or a peer has a write", () => {
-    const notices: Notice[] = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: NEW }];
+    const notices: PeerLeaderNotice[] = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: NEW_LINEAGE }];
     for (const facts of [
       { responses: hearing("outlived") },
       { ...unused, responses: { ...hearing("outlived"), notices } },
     ])
-      expect(reviewInCluster(NEW, facts)).toMatchObject({
-        tells: { report: sideReport("used"), urls: ["http://m3"] },
+      expect(reviewInCluster(NEW_LINEAGE, facts)).toMatchObject({
+        outgoingReport: { report: sideReport("used"), urls: ["http://m3"] },
         otherCluster: { split: "serving", mayBeIdle: true },
       });
   });
 
   it("ends the split brain when the report is about an earlier order", () => {
-    const kept = withLossConfirmed(NEW, REPLACED, 9000);
-    const record = { ...RUN, splitBrain: SERVING };
+    const kept = withLossConfirmed(NEW_LINEAGE, REPLACED_ANCESTOR, 9000);
+    const record = { ...USED_RECORD, splitBrain: SERVING };
     const review = reviewInCluster(kept, { record, responses: hearing("fenced") });
     expect(effectsOf(review)).toEqual({ changes: [{ kind: "end-split-brain" }], restarts: false });
-    expect(recordAfter(review, record)).toEqual(RUN);
+    expect(recordAfter(review, record)).toEqual(USED_RECORD);
   });
 });

@@ -11,7 +11,7 @@ export function reactAsSuccessor(member: RunningMember, observations: Observatio
   const predecessor = findPredecessor(member, observations);
   if (predecessor === undefined)
     return record.splitBrain.state === "none" ? undefined : { changes: [{ kind: "end-split-brain" }] };
-  const isUnused = knowsNoWrite(member) && observations.peers.areUnused;
+  const isUnused = isUnusedSinceRecovery(member) && observations.peers.areUnused;
   if (judgeSuccessor(predecessor, isUnused) === "cancel")
     return { changes: [{ kind: "check-cancellation", predecessorUrls: predecessor.urls }], restarts: true };
   const { clusterId } = own;
@@ -20,12 +20,12 @@ export function reactAsSuccessor(member: RunningMember, observations: Observatio
   return {
     changes: isRecorded ? [] : [{ kind: "serve-in-split-brain", clusterId, otherSide }],
     conflict: { kind: "serving", where: predecessor.where },
-    tells: reportToPredecessor(member, predecessor, isUnused),
+    outgoingReport: reportToPredecessor(member, predecessor, isUnused),
   };
 }
 
 /** Whether a recovery has made the member's cluster, and the member knows of no client's write since. */
-export function knowsNoWrite({ writes, record }: Pick<RunningMember, "writes" | "record">): boolean {
+export function isUnusedSinceRecovery({ writes, record }: Pick<RunningMember, "writes" | "record">): boolean {
   return writes.isUnused && record.cancellation.state !== "ruled-out";
 }
 
@@ -37,7 +37,7 @@ function findPredecessor({ lineage }: RunningMember, { reports }: Observations):
 }
 
 /** Returns the report "used", which fences the predecessor. It also tells peers that have joined later, and get no report from the predecessor, that they may stay ready. */
-function reportToPredecessor({ lineage }: RunningMember, predecessor: ReceivedSideReport, isUnused: boolean): Reaction["tells"] {
+function reportToPredecessor({ lineage }: RunningMember, predecessor: ReceivedSideReport, isUnused: boolean): Reaction["outgoingReport"] {
   const report = { state: "used", from: lineage.clusterId, about: predecessor.from, orderedAt: 0 } as const;
   if (!isUnused) return { report, urls: predecessor.urls };
   // An unused cluster must not fence its predecessor. So it puts the response only into its leader notices, for its peers. Even that is left

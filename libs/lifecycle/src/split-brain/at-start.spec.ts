@@ -3,11 +3,11 @@ import {
   FAILED_OVER,
   FENCED,
   successorServerInfo,
-  NEW,
+  NEW_LINEAGE,
   SUCCESSOR_RECOVERY_ID,
   FOLLOWER_INTENT,
-  OUTLIVING,
-  REPLACED,
+  OUTLIVING_LINEAGE,
+  REPLACED_ANCESTOR,
 } from "../../testing/recovered-cluster";
 import {
   queryStep,
@@ -15,22 +15,22 @@ import {
   FORK,
   serverInfo,
   IDENTITY,
-  next,
+  decideNext,
   REPLACED_AT,
-  retired,
-  RUN,
-  successor,
-  usedWith,
+  retiredDirectory,
+  USED_RECORD,
+  successorWithMark,
+  usedDirectoryWith,
 } from "../../testing/starting-member";
 import type { OwnData } from "../facts";
 import type { MemberRecord } from "../record";
 
 describe("a member of a replaced cluster", () => {
-  const serverInfos = [successor(5)];
+  const serverInfos = [successorWithMark(5)];
   const late = { ...dataUpTo(12), lastSawLeaderAt: REPLACED_AT + 1, lastWriteAt: REPLACED_AT + 1 };
 
   it("measures its data before it gives way", () => {
-    expect(next({}, {}, { greetings: serverInfos, ownData: undefined })).toEqual(queryStep("ownData", { fork: FORK }));
+    expect(decideNext({}, {}, { greetings: serverInfos, ownData: undefined })).toEqual(queryStep("ownData", { fork: FORK }));
   });
 
   it.each([
@@ -39,7 +39,7 @@ describe("a member of a replaced cluster", () => {
   ])(
     "gives way to a recovered cluster, and notes what its log up to %i has beyond the fork",
     (index, extraWrites) => {
-      expect(next({}, {}, { greetings: [successor(5)], ownData: dataUpTo(index) })).toMatchObject({
+      expect(decideNext({}, {}, { greetings: [successorWithMark(5)], ownData: dataUpTo(index) })).toMatchObject({
         kind: "write",
         record: { retirement: { state: "replaced", extraWrites }, addresses: { rejoin: ["http://m2"] } },
       });
@@ -47,15 +47,15 @@ describe("a member of a replaced cluster", () => {
   );
 
   it("reports data that it can't read when it gives way", () => {
-    const step = next({}, {}, { greetings: [successor(5)], ownData: "unreadable" });
+    const step = decideNext({}, {}, { greetings: [successorWithMark(5)], ownData: "unreadable" });
     expect(step).toHaveProperty("record.retirement.extraWrites", {});
   });
 
   it("reports its writes if it gives way to a backup that may be of another cluster", () => {
-    const step = next(
+    const step = decideNext(
       {},
       {},
-      { greetings: [successor(ANY_MARK)], ownData: { ...dataUpTo(10), fork: undefined } },
+      { greetings: [successorWithMark(ANY_MARK)], ownData: { ...dataUpTo(10), fork: undefined } },
     );
     expect(step).toHaveProperty("record.retirement.extraWrites", { fromRevision: undefined, toRevision: 6 });
   });
@@ -66,7 +66,7 @@ describe("a member of a replaced cluster", () => {
       [vague, ...serverInfos],
       [...serverInfos, vague],
     ])
-      expect(next({}, {}, { greetings: both })).toHaveProperty("record.retirement", {
+      expect(decideNext({}, {}, { greetings: both })).toHaveProperty("record.retirement", {
         state: "replaced",
         clusterId: 8n,
       });
@@ -75,12 +75,12 @@ describe("a member of a replaced cluster", () => {
   it("keeps later writes also if the new cluster was made from another ancestor", () => {
     const forkless = serverInfo("m3", { ancestors: [{ clusterId: 8n, mark: 5, replacedAt: REPLACED_AT }] });
     const ownData = { ...late, fork: undefined };
-    expect(next({}, {}, { greetings: [forkless], ownData })).toHaveProperty(
+    expect(decideNext({}, {}, { greetings: [forkless], ownData })).toHaveProperty(
       "record.splitBrain.state",
       "fenced",
     );
     const early = { ...ownData, lastWriteAt: REPLACED_AT };
-    expect(next({}, {}, { greetings: [forkless], ownData: early })).toHaveProperty(
+    expect(decideNext({}, {}, { greetings: [forkless], ownData: early })).toHaveProperty(
       "record.retirement.state",
       "replaced",
     );
@@ -88,7 +88,7 @@ describe("a member of a replaced cluster", () => {
 
   it("gives way with later writes if its data are retired, and keeps the first note of them", () => {
     const extraWrites = { fromRevision: 3, toRevision: 8 };
-    expect(next({}, retired("diverged", { extraWrites }), { greetings: serverInfos, ownData: late })).toHaveProperty(
+    expect(decideNext({}, retiredDirectory("diverged", { extraWrites }), { greetings: serverInfos, ownData: late })).toHaveProperty(
       "record.retirement",
       {
         state: "replaced",
@@ -99,7 +99,7 @@ describe("a member of a replaced cluster", () => {
   });
 
   it("keeps the writes that it has taken on older disks since the recovery, or reports them", () => {
-    const record = (ownData: OwnData) => next({}, {}, { greetings: serverInfos, ownData });
+    const record = (ownData: OwnData) => decideNext({}, {}, { greetings: serverInfos, ownData });
     expect(record({ ...late, revision: 4 })).toHaveProperty("record.splitBrain.state", "fenced");
     const short = { ...dataUpTo(9), lastSawLeaderAt: REPLACED_AT + 1, revision: 4 };
     expect(record(short)).toHaveProperty("record.retirement.extraWrites", { toRevision: 4 });
@@ -112,20 +112,20 @@ describe("a member of a replaced cluster", () => {
 
   it("gives way if the successor has all its entries, whatever the clocks say", () => {
     const ownData = { ...dataUpTo(10), lastSawLeaderAt: REPLACED_AT + 1, revision: 8 };
-    expect(next({}, {}, { greetings: serverInfos, ownData })).toHaveProperty("record.retirement.state", "replaced");
+    expect(decideNext({}, {}, { greetings: serverInfos, ownData })).toHaveProperty("record.retirement.state", "replaced");
   });
 });
 
 describe("a starting member of a predecessor", () => {
   const late = { ...dataUpTo(12), lastWriteAt: REPLACED_AT + 1 };
-  const met = (ownData: OwnData, record: Partial<MemberRecord> = {}, lineage = NEW) =>
-    next({}, usedWith(record), { greetings: [successorServerInfo(lineage)], ownData });
+  const met = (ownData: OwnData, record: Partial<MemberRecord> = {}, lineage = NEW_LINEAGE) =>
+    decideNext({}, usedDirectoryWith(record), { greetings: [successorServerInfo(lineage)], ownData });
 
   it.each([9, 10])("follows with its data if its log ends at %i, within the successor's", (index) => {
     expect(met(dataUpTo(index))).toHaveProperty("record.recovery", {
       state: "applying",
       order: {
-        lineage: NEW,
+        lineage: NEW_LINEAGE,
         isSource: false,
         formerPeers: ["http://m2"],
         mayBeUnlisted: true,
@@ -142,8 +142,8 @@ describe("a starting member of a predecessor", () => {
   });
 
   it("outlives the successor with a later write, and then runs", () => {
-    expect(met(late)).toEqual({ kind: "write", record: { ...RUN, lineage: OUTLIVING } });
-    expect(met(late, { lineage: OUTLIVING }).kind).toBe("run");
+    expect(met(late)).toEqual({ kind: "write", record: { ...USED_RECORD, lineage: OUTLIVING_LINEAGE } });
+    expect(met(late, { lineage: OUTLIVING_LINEAGE }).kind).toBe("run");
   });
 
   it("is fenced if the successor has begun with entries that it lacks", () => {
@@ -152,7 +152,7 @@ describe("a starting member of a predecessor", () => {
   });
 
   it("gives up the writes that --keep has confirmed, and stays fenced for later ones", () => {
-    const kept = withLossConfirmed(NEW, REPLACED, 9000);
+    const kept = withLossConfirmed(NEW_LINEAGE, REPLACED_ANCESTOR, 9000);
     const until = 9000 + KEEP_GRACE_MS;
     const after = (wroteAt: number, splitBrain = FENCED) => met({ ...late, lastWriteAt: wroteAt }, { splitBrain }, kept);
     expect(after(until)).toHaveProperty("record.retirement.state", "replaced");
@@ -164,7 +164,7 @@ describe("a starting member of a predecessor", () => {
 
 describe("a member that hears of a failover", () => {
   const stepWith = (index: number, isLearner: boolean, ancestors = [FAILED_OVER]) =>
-    next(
+    decideNext(
       {},
       {},
       {
@@ -196,7 +196,7 @@ describe("a starting member of a successor that is outlived", () => {
   const identity = { ...IDENTITY, clusterId: 9n };
   const cancellation = { state: "checking", predecessorUrls: ["http://m3"] } as const;
   const started = (isUnused: boolean) =>
-    next({}, usedWith({ identity, lineage: NEW, cancellation }), { ownData: { ...dataUpTo(12), isUnused } });
+    decideNext({}, usedDirectoryWith({ identity, lineage: NEW_LINEAGE, cancellation }), { ownData: { ...dataUpTo(12), isUnused } });
 
   it("goes back if its data show no write", () => {
     expect(started(true)).toMatchObject({
@@ -211,7 +211,7 @@ describe("a starting member of a successor that is outlived", () => {
   it("stays if a write has come before it stopped", () => {
     expect(started(false)).toEqual({
       kind: "write",
-      record: { ...RUN, identity, lineage: NEW, cancellation: { state: "ruled-out" } },
+      record: { ...USED_RECORD, identity, lineage: NEW_LINEAGE, cancellation: { state: "ruled-out" } },
     });
   });
 });

@@ -15,7 +15,7 @@ import {
   type MemberRecord,
 } from "../record";
 import { ask, write, type Step } from "../step";
-import { verdictToChange, hasJudged, judgePredecessor, mayHaveGoneBack } from "./verdicts";
+import { verdictToChange, hasJudged, judgePredecessor, mayBeRolledBack } from "./verdicts";
 
 /**
  * Checks for a cluster that has replaced this member's, and decides what the member does about it.
@@ -95,7 +95,7 @@ function retire(
 
 /** Returns the writes that the data may have, and the successor lacks. */
 function findExtraWrites(successor: Successor, own: Lineage, data: QueryResponses["ownData"]): ExtraWrites | undefined {
-  if (data === "unreadable" || mayHaveGoneBack(data, successor)) return describeExtraWrites(data);
+  if (data === "unreadable" || mayBeRolledBack(data, successor)) return describeExtraWrites(data);
   const { fork } = successor;
   const isDiverged = compareWithCluster({ lineage: own, ...data }, successor.lineage) === "diverged";
   return isDiverged ? describeExtraWrites(data, fork && fork.revision + 1) : undefined;

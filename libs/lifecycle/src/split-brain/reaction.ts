@@ -8,7 +8,7 @@ export interface Reaction {
   readonly restarts?: boolean;
   readonly conflict?: Conflict | undefined;
   /** The report for the other side. It goes into this member's leader notices, and directly to `urls`, where those notices don't arrive. */
-  readonly tells?: { readonly report: SideReport; readonly urls: readonly string[] } | undefined;
+  readonly outgoingReport?: { readonly report: SideReport; readonly urls: readonly string[] } | undefined;
 }
 
 /** The state of the conflict between the two clusters, for the operator. `where` is the peer URL or the name of a member of the other side. */

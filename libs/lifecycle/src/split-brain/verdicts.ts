@@ -45,7 +45,7 @@ export function judgePredecessor({ data, isFenced }: Predecessor, successor: Suc
   if (data === undefined) return "retire";
   if (hasKeptServing(data, successor)) return outliveOrFence(successor, isFenced, data.lacksFork === true);
   const isPrefixOfSuccessor =
-    successor.continuesLog && !passesFork(data, successor) && !mayHaveGoneBack(data, successor);
+    successor.continuesLog && !passesFork(data, successor) && !mayBeRolledBack(data, successor);
   return isPrefixOfSuccessor ? "follow" : "retire";
 }
 
@@ -89,7 +89,7 @@ export function verdictToChange(verdict: "outlive" | "fence", own: Lineage, { re
 /** Whether the log has a client's write whose loss nobody has confirmed. */
 function hasKeptServing(
   { isUnused, lastWriteAt = -Infinity }: OwnData,
-  { confirmedUntil: lossConfirmedUntil = Infinity }: Successor,
+  { lossConfirmedUntil = Infinity }: Successor,
 ): boolean {
   return !isUnused && lastWriteAt > lossConfirmedUntil;
 }
@@ -98,9 +98,9 @@ function hasKeptServing(
  * Whether a log that ends before the fork may still have writes of its own. Members that return from older disks elect a leader in a term
  * that the fork has passed. A member that only lags looks the same, so this is a reason to report its data, but not to keep them in use.
  */
-export function mayHaveGoneBack(
+export function mayBeRolledBack(
   { last, lastSawLeaderAt = 0 }: OwnData,
-  { fork, confirmedUntil: lossConfirmedUntil = Infinity }: Successor,
+  { fork, lossConfirmedUntil = Infinity }: Successor,
 ): boolean {
   return fork !== undefined && compareLogEnds(last, fork) < 0 && lastSawLeaderAt > lossConfirmedUntil;
 }

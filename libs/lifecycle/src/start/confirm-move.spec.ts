@@ -1,33 +1,33 @@
-import { advised, IDENTITY, list, listed, next, OFFLINE, successor, usedWith } from "../../testing/starting-member";
+import { nextStepWithAdvice, IDENTITY, memberListWith, listedMember, decideNext, OFFLINE, successorWithMark, usedDirectoryWith } from "../../testing/starting-member";
 import type { Addresses } from "../record";
 
 const MOVED: Addresses = { own: ["http://old"], vacated: [{ memberId: 1n, url: "http://old" }] };
-const DIRECTORY = usedWith({ addresses: MOVED });
+const DIRECTORY = usedDirectoryWith({ addresses: MOVED });
 const CONFIRMED = { kind: "write", record: { addresses: { ...MOVED, own: ["http://m1"] } } };
 
 describe("data at a new peer URL", () => {
   it("start if their own member list has it", () => {
     const voters = [{ name: "m1", peerUrls: ["http://m1"] }];
-    expect(next({}, DIRECTORY, { voters }, OFFLINE)).toMatchObject(CONFIRMED);
+    expect(decideNext({}, DIRECTORY, { voters }, OFFLINE)).toMatchObject(CONFIRMED);
   });
 
   it("start if the cluster's member list has got it while they were down", () => {
     const voters = [{ name: "m1", peerUrls: ["http://old"] }];
-    expect(next({}, DIRECTORY, { voters }, OFFLINE).kind).toBe("connect");
-    expect(next({}, DIRECTORY, { members: list(listed(1n, "m1", true)) })).toMatchObject(CONFIRMED);
+    expect(decideNext({}, DIRECTORY, { voters }, OFFLINE).kind).toBe("connect");
+    expect(decideNext({}, DIRECTORY, { members: memberListWith(listedMember(1n, "m1", true)) })).toMatchObject(CONFIRMED);
   });
 
   it("start if --moved-from names their last address, and not an earlier one", () => {
-    expect(next({ movedFrom: "http://old" }, DIRECTORY)).toMatchObject(CONFIRMED);
-    expect(next({ movedFrom: "http://older" }, DIRECTORY).kind).toBe("refuse");
+    expect(decideNext({ movedFrom: "http://old" }, DIRECTORY)).toMatchObject(CONFIRMED);
+    expect(decideNext({ movedFrom: "http://older" }, DIRECTORY).kind).toBe("refuse");
   });
 
   it.each([
-    ["has the old address", list(listed(1n, "old", true))],
-    ["has the address for another member", list(listed(1n, "old", true), listed(5n, "m1", false))],
-    ["is that of another cluster", { ...list(listed(1n, "m1", true)), clusterId: 6n }],
+    ["has the old address", memberListWith(listedMember(1n, "old", true))],
+    ["has the address for another member", memberListWith(listedMember(1n, "old", true), listedMember(5n, "m1", false))],
+    ["is that of another cluster", { ...memberListWith(listedMember(1n, "m1", true)), clusterId: 6n }],
   ])("are refused with both ways on, if the member list %s", (_, members) => {
-    expect(advised({}, DIRECTORY, { members })).toMatchObject({
+    expect(nextStepWithAdvice({}, DIRECTORY, { members })).toMatchObject({
       reason: { kind: "move-unlisted" },
       code: "member-identity",
       text: expect.stringMatching(/member update 1 --peer-urls=http:..m1.*--moved-from http:..old/),
@@ -35,27 +35,27 @@ describe("data at a new peer URL", () => {
   });
 
   it("wait a while for a leader, and then exit so that a supervisor tries again", () => {
-    expect(next({ joinWaitMs: 1000 }, DIRECTORY, {}, { elapsedMs: 999 }).kind).toBe("wait");
-    expect(advised({ joinWaitMs: 1000 }, DIRECTORY, {}, { elapsedMs: 1000 })).toMatchObject({
+    expect(decideNext({ joinWaitMs: 1000 }, DIRECTORY, {}, { elapsedMs: 999 }).kind).toBe("wait");
+    expect(nextStepWithAdvice({ joinWaitMs: 1000 }, DIRECTORY, {}, { elapsedMs: 1000 })).toMatchObject({
       reason: { kind: "move-unconfirmed" },
       code: "join-unanswered",
     });
   });
 
   it("don't give way to a recovery before the move is confirmed", () => {
-    expect(next({}, DIRECTORY, { greetings: [successor(5)] })).toMatchObject({
+    expect(decideNext({}, DIRECTORY, { greetings: [successorWithMark(5)] })).toMatchObject({
       reason: { kind: "move-unconfirmed" },
     });
   });
 
   it("need no confirmation if they know no other member, or if only the scheme has changed", () => {
     const identity = { ...IDENTITY, peers: [] };
-    expect(next({}, usedWith({ addresses: MOVED, identity })).kind).toBe("run");
-    expect(next({ peerUrls: ["https://old"] }, DIRECTORY).kind).toBe("run");
+    expect(decideNext({}, usedDirectoryWith({ addresses: MOVED, identity })).kind).toBe("run");
+    expect(decideNext({ peerUrls: ["https://old"] }, DIRECTORY).kind).toBe("run");
   });
 
   it("need one if they are alone, but still watch former members", () => {
     const addresses = { ...MOVED, formerPeers: ["http://m2"] };
-    expect(next({}, usedWith({ addresses, identity: { ...IDENTITY, peers: [] } })).kind).toBe("refuse");
+    expect(decideNext({}, usedDirectoryWith({ addresses, identity: { ...IDENTITY, peers: [] } })).kind).toBe("refuse");
   });
 });

@@ -6,7 +6,7 @@
  * says so with `member update` or with `--moved-from`. The flag names the former address, so it has no effect if it stays in the settings
  * and these are cloned later.
  */
-import { leftUrls, watchedUrls } from "../addresses";
+import { abandonedPeerUrls, watchedUrls } from "../addresses";
 import { connectAsPossibleClone } from "../brokers";
 import type { StartInput } from "../facts";
 import { lastListenedUrls } from "../observations";
@@ -21,7 +21,7 @@ import { ask, refuse, wait, write, type Step } from "../step";
 export function confirmMove(input: StartInput, identity: Identity): Step | undefined {
   if (!needsConfirmation(input, identity)) return undefined;
   const { flags, directory, responses, network } = input;
-  const from = leftUrls(input, identity);
+  const from = abandonedPeerUrls(input, identity);
   const isListed = ({ peerUrls }: { readonly peerUrls: readonly string[] }): boolean =>
     haveCommonAddress(peerUrls, flags.peerUrls);
   const confirmStep = write(withAddresses(directory.record, { own: flags.peerUrls }), { kind: "moved", from });
@@ -51,7 +51,7 @@ export function confirmMove(input: StartInput, identity: Identity): Step | undef
 function needsConfirmation(input: StartInput, identity: Identity): boolean {
   const { record } = input.directory;
   const formerUrls = lastListenedUrls(input);
-  if (leftUrls(input, identity).length === 0 || haveCommonAddress(formerUrls, input.flags.peerUrls)) return false;
+  if (abandonedPeerUrls(input, identity).length === 0 || haveCommonAddress(formerUrls, input.flags.peerUrls)) return false;
   // The clone of a member that knows no other member can't collide with anybody.
   const ownUrls = [...formerUrls, ...vacatedUrls(record.addresses)];
   return watchedUrls({ record, members: [] }).some((url) => !ownUrls.includes(url));

@@ -1,25 +1,25 @@
 import { FOLLOWER_INTENT } from "../../testing/recovered-cluster";
-import { advised, CORRUPTION, next, RAFT_NODE, RUN, says } from "../../testing/starting-member";
-import { afterRecovery } from "../recovery";
+import { nextStepWithAdvice, CORRUPTION, decideNext, RAFT_NODE, USED_RECORD, matchesText } from "../../testing/starting-member";
+import { recordAfterRecovery } from "../recovery";
 
 it.each([
   ["half-restored", /a restore into it was interrupted/],
   ["half-taken-over", /a takeover into dir did not finish/],
 ] as const)("no member starts in a directory that is %s", (contents, text) => {
-  expect(advised({}, { contents })).toMatchObject({
+  expect(nextStepWithAdvice({}, { contents })).toMatchObject({
     kind: "refuse",
     reason: { kind: contents },
-    ...says(text),
+    ...matchesText(text),
   });
 });
 
 describe("a member with data", () => {
   it("opens them, whatever the flags of a new cluster say", () => {
-    expect(next({ whenEmpty: "added", mustJoin: true })).toMatchObject({ kind: "run", data: "open" });
+    expect(decideNext({ whenEmpty: "added", mustJoin: true })).toMatchObject({ kind: "run", data: "open" });
   });
 
   it("finishes an order before it looks at them", () => {
-    expect(next({}, { unfinished: "recovery-by-restore", corruption: CORRUPTION })).toEqual({
+    expect(decideNext({}, { unfinished: "recovery-by-restore", corruption: CORRUPTION })).toEqual({
       kind: "finish",
       work: "recovery-by-restore",
     });
@@ -27,7 +27,7 @@ describe("a member with data", () => {
 
   it("warns as a raft-node that has followed a failover, and still has --force-new-cluster", () => {
     expect(
-      advised({ ...RAFT_NODE, forceNewCluster: true }, { record: afterRecovery(RUN, FOLLOWER_INTENT) }),
+      nextStepWithAdvice({ ...RAFT_NODE, forceNewCluster: true }, { record: recordAfterRecovery(USED_RECORD, FOLLOWER_INTENT) }),
     ).toMatchObject({
       data: "open",
       warnings: [{ kind: "force-ignored", because: "recovered" }],

@@ -1,41 +1,41 @@
 import { AFTER_FAILOVER, FOLLOWER_INTENT } from "../../testing/recovered-cluster";
 import {
-  advised,
+  nextStepWithAdvice,
   queryStep,
   CORRUPTION,
   IDENTITY,
   LINEAGE,
-  next,
+  decideNext,
   RAFT_NODE,
-  retired,
-  RUN,
-  says,
-  usedBy,
-  usedWith,
+  retiredDirectory,
+  USED_RECORD,
+  matchesText,
+  directoryUsedBy,
+  usedDirectoryWith,
 } from "../../testing/starting-member";
 import { NO_RECORD } from "../record";
-import { afterRecovery } from "../recovery";
+import { recordAfterRecovery } from "../recovery";
 
 const force = { forceNewCluster: true };
 
 describe("--force-new-cluster", () => {
-  const forcedTo = (clusterId: bigint, token?: string) => usedBy({ forced: { clusterId, token } });
+  const forcedTo = (clusterId: bigint, token?: string) => directoryUsedBy({ forced: { clusterId, token } });
 
   it("stores the id of a forced cluster before it uses it", () => {
-    expect(next({ forceNewCluster: true })).toMatchObject({
+    expect(decideNext({ forceNewCluster: true })).toMatchObject({
       record: { identity: { forced: { clusterId: 21n } } },
     });
   });
 
   it("notes the voters that it leaves under the same name, and keeps the ancestors", () => {
     const ancestors = [{ clusterId: 3n }];
-    const directory = usedWith({
+    const directory = usedDirectoryWith({
       lineage: { ...LINEAGE, ancestors },
       addresses: { formerPeers: ["http://m4"] },
     });
     const voters = [{ name: "m2", peerUrls: ["http://m2"] }];
-    expect(next(force, directory, { voters: undefined })).toEqual(queryStep("voters"));
-    expect(next(force, directory, { voters })).toMatchObject({
+    expect(decideNext(force, directory, { voters: undefined })).toEqual(queryStep("voters"));
+    expect(decideNext(force, directory, { voters })).toMatchObject({
       record: {
         lineage: { clusterId: 21n, ancestors },
         addresses: { formerPeers: [], forcedFrom: { clusterId: 8n, voters } },
@@ -45,50 +45,50 @@ describe("--force-new-cluster", () => {
 
   it("keeps the name on shared brokers too, and asks for no voters if it gets a new one", () => {
     const shared = { ...force, hasOwnBroker: false };
-    expect(next(shared)).toHaveProperty("record.identity.forced.clusterId", 21n);
-    expect(next({ ...shared, givenCluster: "d" }, {}, { voters: undefined })).toMatchObject({
+    expect(decideNext(shared)).toHaveProperty("record.identity.forced.clusterId", 21n);
+    expect(decideNext({ ...shared, explicitCluster: "d" }, {}, { voters: undefined })).toMatchObject({
       record: { identity: { forced: { clusterId: 20n, token: "d" } }, addresses: { forcedFrom: undefined } },
     });
   });
 
   it("goes on with the stored id, without the former peers", () => {
-    const flags = { ...force, givenCluster: "d" };
-    const connection = next(flags, forcedTo(20n, "d"));
+    const flags = { ...force, explicitCluster: "d" };
+    const connection = decideNext(flags, forcedTo(20n, "d"));
     expect(connection).toMatchObject({ kind: "connect", network: { brokerCluster: "d", peers: [] } });
-    expect(next(flags, forcedTo(20n, "d"), {}, connection as object)).toMatchObject({
+    expect(decideNext(flags, forcedTo(20n, "d"), {}, connection as object)).toMatchObject({
       ...{ kind: "run", data: "force", warnings: [] },
       identity: { cluster: "d", clusterId: 20n, peers: [], forced: { clusterId: 20n, token: "d" } },
     });
   });
 
   it("is ignored if it is left in place", () => {
-    const record = { ...RUN, identity: { ...IDENTITY, forced: { clusterId: 8n, token: undefined } } };
-    expect(next({ forceNewCluster: true }, { record })).toMatchObject({ kind: "run", data: "open" });
+    const record = { ...USED_RECORD, identity: { ...IDENTITY, forced: { clusterId: 8n, token: undefined } } };
+    expect(decideNext({ forceNewCluster: true }, { record })).toMatchObject({ kind: "run", data: "open" });
   });
 
   it("is still ignored after the member has followed a failover", () => {
-    const record = afterRecovery(
-      { ...RUN, identity: { ...IDENTITY, forced: { clusterId: 8n, token: undefined } } },
+    const record = recordAfterRecovery(
+      { ...USED_RECORD, identity: { ...IDENTITY, forced: { clusterId: 8n, token: undefined } } },
       FOLLOWER_INTENT,
     );
-    expect(next({ forceNewCluster: true }, { record })).toMatchObject({ kind: "run", data: "open" });
+    expect(decideNext({ forceNewCluster: true }, { record })).toMatchObject({ kind: "run", data: "open" });
   });
 
   it("works again only with a token that is new", () => {
     for (const givenCluster of [undefined, "t", "c"])
-      expect(advised({ ...force, givenCluster }, forcedTo(8n, "t"))).toMatchObject({
+      expect(nextStepWithAdvice({ ...force, explicitCluster: givenCluster }, forcedTo(8n, "t"))).toMatchObject({
         ...{ data: "open", identity: { forced: { clusterId: 8n, token: givenCluster } } },
         warnings: expect.arrayContaining([{ kind: "force-ignored", because: "repeated" }]),
         texts: expect.arrayContaining([expect.stringMatching(/the last start had it/)]),
       });
-    expect(next({ ...force, givenCluster: "d" }, forcedTo(8n, "t")).kind).toBe("write");
+    expect(decideNext({ ...force, explicitCluster: "d" }, forcedTo(8n, "t")).kind).toBe("write");
   });
 
   it("refuses corrupt data", () => {
-    expect(advised(force, { corruption: CORRUPTION })).toMatchObject({
+    expect(nextStepWithAdvice(force, { corruption: CORRUPTION })).toMatchObject({
       reason: { kind: "force-needs-whole-data" },
       code: "fenced",
-      ...says(/Leave the flag out/),
+      ...matchesText(/Leave the flag out/),
     });
   });
 
@@ -98,7 +98,7 @@ describe("--force-new-cluster", () => {
       hasQuarantined: true,
       record: { ...NO_RECORD, identity: IDENTITY },
     } as const;
-    expect(next({ autoHeal: true, forceNewCluster: true }, directory)).toMatchObject({
+    expect(decideNext({ autoHeal: true, forceNewCluster: true }, directory)).toMatchObject({
       record: { membership: { state: "joining", memberId: 77n } },
     });
   });
@@ -110,10 +110,10 @@ describe("--force-new-cluster on a raft-node", () => {
       forceNewCluster: true,
       hasOwnBroker: false,
       isSeparateNode: true,
-      givenIds: { memberId: 1n, clusterId: 30n },
+      explicitIds: { memberId: 1n, clusterId: 30n },
     };
-    expect(next(flags, { anchor: { memberId: 1n, clusterId: 30n } })).not.toHaveProperty("lineage.mark");
-    expect(next(flags, { anchor: { memberId: 1n, clusterId: 8n } })).toHaveProperty(
+    expect(decideNext(flags, { anchor: { memberId: 1n, clusterId: 30n } })).not.toHaveProperty("lineage.mark");
+    expect(decideNext(flags, { anchor: { memberId: 1n, clusterId: 8n } })).toHaveProperty(
       "lineage.mark",
       expect.any(Number),
     );
@@ -121,7 +121,7 @@ describe("--force-new-cluster on a raft-node", () => {
 
   it("gives it another mark each time, and no ancestors", () => {
     const drawing = (directoryId: string) =>
-      next(
+      decideNext(
         { ...RAFT_NODE, ...force },
         { anchor: { memberId: 1n, clusterId: 3n } },
         {},
@@ -129,19 +129,19 @@ describe("--force-new-cluster on a raft-node", () => {
       );
     expect(drawing("a")).toMatchObject({ lineage: { ancestors: [] }, warnings: [] });
     expect(drawing("a")).not.toEqual(drawing("b"));
-    expect(next({ ...RAFT_NODE, ...force })).toHaveProperty("lineage", LINEAGE);
+    expect(decideNext({ ...RAFT_NODE, ...force })).toHaveProperty("lineage", LINEAGE);
   });
 
   it("doesn't let retired data vote again in the same cluster", () => {
     const flags = {
       isSeparateNode: true,
-      givenIds: { memberId: 1n, clusterId: 8n },
+      explicitIds: { memberId: 1n, clusterId: 8n },
       hasOwnBroker: false,
       forceNewCluster: true,
     };
-    expect(next(flags, retired("rolled-back")).kind).toBe("refuse");
+    expect(decideNext(flags, retiredDirectory("rolled-back")).kind).toBe("refuse");
     expect(
-      next({ ...flags, givenIds: { memberId: 1n, clusterId: 9n } }, retired("rolled-back")),
+      decideNext({ ...flags, explicitIds: { memberId: 1n, clusterId: 9n } }, retiredDirectory("rolled-back")),
     ).toMatchObject({
       data: "force",
     });
@@ -149,7 +149,7 @@ describe("--force-new-cluster on a raft-node", () => {
 
   it("doesn't keep it from following a failover", () => {
     expect(
-      next({ ...RAFT_NODE, forceNewCluster: true }, { record: { ...RUN, notedSuccessor: AFTER_FAILOVER } }),
+      decideNext({ ...RAFT_NODE, forceNewCluster: true }, { record: { ...USED_RECORD, notedSuccessor: AFTER_FAILOVER } }),
     ).toMatchObject({ record: { recovery: { state: "applying", order: FOLLOWER_INTENT } } });
   });
 });

@@ -10,16 +10,16 @@ import { ask, refuse, write, type Step } from "../step";
  *
  * @returns `undefined` if the flag isn't given, or has no effect.
  */
-export function force(input: StartInput, identity: Identity): Step | undefined {
+export function decideForceNewCluster(input: StartInput, identity: Identity): Step | undefined {
   const { flags, directory } = input;
   if (!flags.forceNewCluster || directory.contents !== "member" || isLeftOver(input, identity)) return undefined;
   if (directory.corruption !== undefined)
     return refuse({ kind: "force-needs-whole-data", explanation: directory.corruption.explanation });
-  if (flags.givenIds !== undefined) return forceToExplicitId(input, identity);
+  if (flags.explicitIds !== undefined) return forceToExplicitId(input, identity);
   // Forcing takes two steps, so that the new cluster id is in the record before the raft-node writes it into the log.
   const clusterId = pendingClusterId(identity);
   if (clusterId === undefined) return storeNewClusterId(input, identity);
-  const token = flags.givenCluster;
+  const token = flags.explicitCluster;
   const forced = {
     ...identity,
     cluster: token ?? identity.cluster,
@@ -44,8 +44,8 @@ function pendingClusterId({ forced, clusterId }: Identity): bigint | undefined {
  */
 function isLeftOver({ flags, directory: { record } }: StartInput, identity: Identity): boolean {
   const { forced, clusterId, cluster } = identity;
-  if (flags.givenIds === undefined)
-    return forced?.clusterId === clusterId && [undefined, forced.token, cluster].includes(flags.givenCluster);
+  if (flags.explicitIds === undefined)
+    return forced?.clusterId === clusterId && [undefined, forced.token, cluster].includes(flags.explicitCluster);
   // The flags name the new cluster. If the data were retired there, or a recovery has replaced it, they have been forced before.
   const { notedSuccessor } = record;
   const isReplaced = notedSuccessor !== undefined && findAncestor(notedSuccessor, identity) !== undefined;
@@ -67,7 +67,7 @@ function storeNewClusterId(
   { flags, directory: { record }, responses: { voters }, randomIds }: StartInput,
   identity: Identity,
 ): Step {
-  const token = flags.givenCluster;
+  const token = flags.explicitCluster;
   const keepsName = (token ?? identity.cluster) === identity.cluster;
   if (keepsName && voters === undefined) return ask({ about: "voters" });
   const forcedFrom = keepsName ? { clusterId: identity.clusterId, voters: voters! } : undefined;

@@ -1,25 +1,25 @@
 import {
-  advised,
+  nextStepWithAdvice,
   queryStep,
   CORRUPTION,
   IDENTITY,
   JOINING,
-  next,
+  decideNext,
   NODE_WITHOUT_IDS,
   RAFT_NODE,
-  RUN,
-  says,
-  usedWith,
+  USED_RECORD,
+  matchesText,
+  usedDirectoryWith,
   type FakeResponses,
 } from "../../testing/starting-member";
 
 it("a raft-node takes its ids from its flags, unless healing has granted another", () => {
   const identity = { ...IDENTITY, peers: [] };
-  const asking = usedWith({ membership: JOINING });
-  expect(next(RAFT_NODE, asking)).toHaveProperty("identity", identity);
-  expect(next({ ...RAFT_NODE, whenEmpty: "added" })).toHaveProperty("identity.origin", "joined");
-  const granted = usedWith({ membership: { state: "active", admittedId: 7n } });
-  expect(next(RAFT_NODE, granted)).toHaveProperty("identity", {
+  const asking = usedDirectoryWith({ membership: JOINING });
+  expect(decideNext(RAFT_NODE, asking)).toHaveProperty("identity", identity);
+  expect(decideNext({ ...RAFT_NODE, whenEmpty: "added" })).toHaveProperty("identity.origin", "joined");
+  const granted = usedDirectoryWith({ membership: { state: "active", admittedId: 7n } });
+  expect(decideNext(RAFT_NODE, granted)).toHaveProperty("identity", {
     ...identity,
     memberId: 7n,
     origin: "joined",
@@ -30,35 +30,35 @@ describe("a raft-node with data, and no ids in its flags", () => {
   const anchor = { memberId: 5n, clusterId: 6n };
 
   it("runs as its record says, if the anchor agrees", () => {
-    expect(next(NODE_WITHOUT_IDS, { anchor: IDENTITY })).toMatchObject({
+    expect(decideNext(NODE_WITHOUT_IDS, { anchor: IDENTITY })).toMatchObject({
       kind: "run",
       identity: { memberId: 1n },
     });
   });
 
   it.each([undefined, IDENTITY])("takes its ids and its cluster from the log otherwise", (identity) => {
-    const directory = { anchor, record: { ...RUN, identity } };
-    expect(next(NODE_WITHOUT_IDS, directory)).toMatchObject(queryStep("log"));
+    const directory = { anchor, record: { ...USED_RECORD, identity } };
+    expect(decideNext(NODE_WITHOUT_IDS, directory)).toMatchObject(queryStep("log"));
     const log = { ...anchor, cluster: "stored" };
-    expect(next(NODE_WITHOUT_IDS, directory, { log })).toMatchObject({ record: { identity: log } });
+    expect(decideNext(NODE_WITHOUT_IDS, directory, { log })).toMatchObject({ record: { identity: log } });
   });
 
   it("does not open a corrupt log for that", () => {
-    expect(next(NODE_WITHOUT_IDS, { anchor, corruption: CORRUPTION })).toMatchObject({
+    expect(decideNext(NODE_WITHOUT_IDS, { anchor, corruption: CORRUPTION })).toMatchObject({
       record: { identity: anchor },
     });
   });
 
   it("finishes an interrupted --force-new-cluster with the flag, and goes by the log without it", () => {
     const identity = { ...IDENTITY, forced: { clusterId: 20n, token: "c" }, cluster: "former" };
-    const directory = { anchor: { memberId: 1n, clusterId: 20n }, record: { ...RUN, identity } };
-    expect(next({ ...NODE_WITHOUT_IDS, forceNewCluster: true }, directory)).toMatchObject({ data: "force" });
-    expect(next(NODE_WITHOUT_IDS, directory)).toMatchObject(queryStep("log"));
+    const directory = { anchor: { memberId: 1n, clusterId: 20n }, record: { ...USED_RECORD, identity } };
+    expect(decideNext({ ...NODE_WITHOUT_IDS, forceNewCluster: true }, directory)).toMatchObject({ data: "force" });
+    expect(decideNext(NODE_WITHOUT_IDS, directory)).toMatchObject(queryStep("log"));
   });
 
   it("corrects a name of the cluster that it could not check", () => {
     expect(
-      next({ ...NODE_WITHOUT_IDS, cluster: "d" }, { anchor: IDENTITY, corruption: CORRUPTION }),
+      decideNext({ ...NODE_WITHOUT_IDS, cluster: "d" }, { anchor: IDENTITY, corruption: CORRUPTION }),
     ).toMatchObject({
       record: { identity: { cluster: "d" } },
     });
@@ -68,11 +68,11 @@ describe("a raft-node with data, and no ids in its flags", () => {
     "refuses the sound log of another cluster",
     (corruption) => {
       const step = (heard: FakeResponses) =>
-        advised({ ...NODE_WITHOUT_IDS, cluster: "d" }, { anchor: IDENTITY, corruption }, heard);
+        nextStepWithAdvice({ ...NODE_WITHOUT_IDS, cluster: "d" }, { anchor: IDENTITY, corruption }, heard);
       expect(step({})).toMatchObject(queryStep("log"));
       expect(step({ log: IDENTITY })).toMatchObject({
         reason: { kind: "other-cluster-name", stored: "c" },
-        ...says(/cluster c, not of d/),
+        ...matchesText(/cluster c, not of d/),
       });
     },
   );

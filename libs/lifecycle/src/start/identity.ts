@@ -4,7 +4,7 @@ import { ask, write, type Step } from "../step";
 
 /** Returns the member's identity from its record. Ids in the flags of a raft-node count instead, and are checked when its data are opened. Only an id that the leader has granted overrides the flag. */
 export function resolveIdentity({ flags, directory: { record } }: StartInput): Identity | undefined {
-  const { givenIds: explicitIds, name, cluster } = flags;
+  const { explicitIds, name, cluster } = flags;
   if (explicitIds === undefined) return record.identity;
   const fromFlags = { ...explicitIds, name, cluster, hasRun: true, peers: [] };
   const admittedId = admittedIdOf(record.membership);
@@ -21,7 +21,7 @@ export function adoptIdsFromLog(input: StartInput): Step | undefined {
   const { log } = input.responses;
   const { anchor, record, contents, corruption } = directory;
   const anchorIds = anchor && { ...anchor, cluster: flags.cluster };
-  if (!flags.isSeparateNode || flags.givenIds !== undefined || isInRecord(anchorIds, input)) return undefined;
+  if (!flags.isSeparateNode || flags.explicitIds !== undefined || isInRecord(anchorIds, input)) return undefined;
   if (log === undefined && contents === "member" && corruption?.part !== "log") return ask({ about: "log" });
   const owner = typeof log === "object" ? log : anchorIds;
   if (owner === undefined || isInRecord(owner, input)) return undefined;

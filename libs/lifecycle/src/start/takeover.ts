@@ -1,6 +1,6 @@
 import { connectForTakeover } from "../brokers";
 import type { StartInput, DiskState } from "../facts";
-import { firstRun } from "../join";
+import { startFirstRun } from "../join";
 import { hasSuccessorAtPeers } from "../observations";
 import type { Identity } from "../record";
 import { ask, write, type Step } from "../step";
@@ -10,7 +10,7 @@ export function decideTakeover(input: StartInput, etcd: NonNullable<DiskState["e
   const { flags, takeover, randomIds } = input;
   const { memberId, clusterId } = etcd;
   // The takeover has left this member without data, so it gets them from the leader.
-  if (takeover?.kind === "done") return firstRun(input, { memberId, clusterId, origin: "joined" });
+  if (takeover?.kind === "done") return startFirstRun(input, { memberId, clusterId, origin: "joined" });
   const cluster = takeover?.cluster ?? (flags.forceNewCluster ? flags.cluster : etcd.cluster);
   const identity: Identity = { ...etcd, cluster, name: flags.name, origin: "joined", hasRun: false };
   const step = {
@@ -20,7 +20,7 @@ export function decideTakeover(input: StartInput, etcd: NonNullable<DiskState["e
   } as const;
   if (!flags.forceNewCluster) return connectForTakeover(input, identity) ?? step;
   // A forced member talks to nobody. Its data become those of a new cluster at the next step.
-  const forced = { clusterId: randomIds.clusterId.separated, token: flags.givenCluster };
+  const forced = { clusterId: randomIds.clusterId.separated, token: flags.explicitCluster };
   return { ...step, identity: { ...identity, forced } };
 }
 

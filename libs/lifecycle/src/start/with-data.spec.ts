@@ -1,29 +1,29 @@
 import { AFTER_FAILOVER, FAILED_OVER, FOLLOWER_INTENT } from "../../testing/recovered-cluster";
 import {
-  advised,
+  nextStepWithAdvice,
   dataUpTo,
   STORES_NEW_ID,
-  emptyWith,
+  emptyDirectoryWith,
   serverInfo,
   IDENTITY,
   LEADER,
   LINEAGE,
-  next,
+  decideNext,
   OFFLINE,
-  RUN,
-  usedWith,
+  USED_RECORD,
+  usedDirectoryWith,
 } from "../../testing/starting-member";
 import { NO_RECORD, NONE } from "../record";
-import { afterRecovery } from "../recovery";
+import { recordAfterRecovery } from "../recovery";
 
 describe("a start with sound data", () => {
   it("connects to the known peers, and runs without a warning", () => {
-    expect(next({}, usedWith({ addresses: { formerPeers: ["http://m3"] } }), {}, OFFLINE)).toEqual({
+    expect(decideNext({}, usedDirectoryWith({ addresses: { formerPeers: ["http://m3"] } }), {}, OFFLINE)).toEqual({
       kind: "connect",
       network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: ["http://m2", "http://m3"] },
     });
-    expect(next({}, {}, {}, OFFLINE)).toHaveProperty("network.peers", ["http://m2"]);
-    expect(next({ givenCluster: "c" })).toEqual({
+    expect(decideNext({}, {}, {}, OFFLINE)).toHaveProperty("network.peers", ["http://m2"]);
+    expect(decideNext({ explicitCluster: "c" })).toEqual({
       kind: "run",
       identity: IDENTITY,
       lineage: LINEAGE,
@@ -35,13 +35,13 @@ describe("a start with sound data", () => {
   it("says once how to separate a clone that has another token or address", () => {
     const advice = expect.stringMatching(/--force-new-cluster/);
     const ignored = { kind: "token-ignored", cluster: "c" };
-    expect(advised({ givenCluster: "d" })).toMatchObject({
+    expect(nextStepWithAdvice({ explicitCluster: "d" })).toMatchObject({
       warnings: [{ ...ignored, hasMoved: false }],
       texts: [advice],
     });
     const addresses = { own: ["http://old"], vacated: [{ memberId: 1n, url: "http://old" }] };
     const identity = { ...IDENTITY, peers: [] };
-    expect(advised({ givenCluster: "d" }, usedWith({ addresses, identity }))).toMatchObject({
+    expect(nextStepWithAdvice({ explicitCluster: "d" }, usedDirectoryWith({ addresses, identity }))).toMatchObject({
       warnings: [
         { kind: "moved", from: ["http://old"] },
         { ...ignored, hasMoved: true },
@@ -58,9 +58,9 @@ describe("a member with data", () => {
     ["an address that it has left to another member", "http://old", "m4", undefined],
   ])("is a clone if its name answers before it listens: %s", (_, url, name, code) => {
     const serverInfos = [{ url, name, cluster: "c", brokerCluster: "c", ancestors: [] }];
-    const step = advised(
+    const step = nextStepWithAdvice(
       {},
-      usedWith({ addresses: { own: ["http://old"] } }),
+      usedDirectoryWith({ addresses: { own: ["http://old"] } }),
       { greetings: serverInfos },
       { network: undefined },
     );
@@ -73,15 +73,15 @@ describe("a member with data", () => {
 
   it("is no clone if it has swapped its volume with another member", () => {
     const serverInfos = [{ url: "http://old", name: "m1", cluster: "c", brokerCluster: "c", ancestors: [] }];
-    const record = { ...RUN, addresses: { own: ["http://old"] } };
+    const record = { ...USED_RECORD, addresses: { own: ["http://old"] } };
     const flags = { name: "m2", peerUrls: ["http://m2"] };
-    expect(next(flags, { record }, { greetings: serverInfos }, { network: undefined }).kind).toBe("connect");
+    expect(decideNext(flags, { record }, { greetings: serverInfos }, { network: undefined }).kind).toBe("connect");
   });
 
   it("is no clone if it is the only member, because its clone takes no vote from it", () => {
     const serverInfos = [{ url: "http://m1", name: "m1", cluster: "c", brokerCluster: "c", ancestors: [] }];
-    const record = { ...RUN, identity: { ...IDENTITY, peers: [] } };
-    expect(next({}, { record }, { greetings: serverInfos }, { network: undefined }).kind).toBe("connect");
+    const record = { ...USED_RECORD, identity: { ...IDENTITY, peers: [] } };
+    expect(decideNext({}, { record }, { greetings: serverInfos }, { network: undefined }).kind).toBe("connect");
   });
 
   it.each([
@@ -89,7 +89,7 @@ describe("a member with data", () => {
     ["under its name in another cluster", serverInfo("m1", { brokerCluster: "c~9" }), OFFLINE],
     ["at its address while it listens there itself", serverInfo("m1"), {}],
   ])("is no clone of what answers %s", (_, response, more) => {
-    expect(next({}, {}, { greetings: [response] }, more).kind).not.toBe("refuse");
+    expect(decideNext({}, {}, { greetings: [response] }, more).kind).not.toBe("refuse");
   });
 });
 
@@ -97,13 +97,13 @@ describe("a member that has followed a failover", () => {
   it("keeps the log of a voter, which then asks for its place, and joins anew if it was removed", () => {
     const serverInfos = [serverInfo("m2", { brokerCluster: "c~19", ancestors: [FAILED_OVER] })];
     const ownData = { ...dataUpTo(10), isLearner: false, lastWriteAt: 4000 };
-    expect(next({}, {}, { greetings: serverInfos, ownData })).toMatchObject({
+    expect(decideNext({}, {}, { greetings: serverInfos, ownData })).toMatchObject({
       record: { recovery: { state: "applying", order: { mayBeUnlisted: true } } },
     });
-    const record = afterRecovery(RUN, { ...FOLLOWER_INTENT, mayBeUnlisted: true });
+    const record = recordAfterRecovery(USED_RECORD, { ...FOLLOWER_INTENT, mayBeUnlisted: true });
     const notices = [{ ...LEADER, lineage: AFTER_FAILOVER }];
     const after = (verdict: object) =>
-      next({}, { record }, { notices, admission: { ...verdict, requestedId: 1n } });
+      decideNext({}, { record }, { notices, admission: { ...verdict, requestedId: 1n } });
     expect(after({ kind: "wait", why: "" })).toMatchObject({ kind: "wait" });
     expect(after({ kind: "granted" })).toEqual({ kind: "write", record: { ...record, recovery: NONE } });
     expect(after({ kind: "expired" })).toMatchObject({ record: { retirement: { state: "replaced" } } });
@@ -114,9 +114,9 @@ describe("healing", () => {
   it("replaces a member whose directory is empty, unless it was the only one", () => {
     // The identity is stored beside the directory, and outlasts it.
     const emptied = { contents: "empty", record: { ...NO_RECORD, identity: IDENTITY } } as const;
-    expect(next({ autoHeal: true }, emptied)).toMatchObject(STORES_NEW_ID);
-    expect(next({ autoHeal: true }, emptied, {}, OFFLINE).kind).toBe("connect");
-    expect(next({ autoHeal: true }, emptyWith({ identity: { ...IDENTITY, peers: [] } })).kind).toBe("refuse");
-    expect(next({}, { ...emptied, hasQuarantined: true }).kind).toBe("write");
+    expect(decideNext({ autoHeal: true }, emptied)).toMatchObject(STORES_NEW_ID);
+    expect(decideNext({ autoHeal: true }, emptied, {}, OFFLINE).kind).toBe("connect");
+    expect(decideNext({ autoHeal: true }, emptyDirectoryWith({ identity: { ...IDENTITY, peers: [] } })).kind).toBe("refuse");
+    expect(decideNext({}, { ...emptied, hasQuarantined: true }).kind).toBe("write");
   });
 });

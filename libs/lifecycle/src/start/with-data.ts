@@ -8,18 +8,18 @@
  * So every doubt is settled before the first vote, and data are never deleted. They are *retired*, which says in the record that they must
  * not vote again, and later *quarantined*, which moves them to another directory.
  */
-import { leftUrls, recordAfterMove } from "../addresses";
+import { abandonedPeerUrls, recordAfterMove } from "../addresses";
 import type { StartWarning } from "../advice";
-import { connectAs } from "../brokers";
+import { connectAsMember } from "../brokers";
 import type { StartInput } from "../facts";
 import { requestAdmission, joinUnderNewId, needsNewId, chooseRequestedRole } from "../join";
 import { findLeader, findRunningOriginal } from "../observations";
-import { healUnfitData, quarantineReplacedData } from "../quarantine";
+import { healUnusableData, quarantineReplacedData } from "../quarantine";
 import { lineageOf, NONE, retirementIn, withAddresses, type Identity } from "../record";
 import { checkCancellation, checkSuccessorAtStart } from "../split-brain";
 import { ask, refuse, write, type Step } from "../step";
 import { confirmMove } from "./confirm-move";
-import { force } from "./force";
+import { decideForceNewCluster } from "./force";
 import { resolveIdentity } from "./identity";
 
 /** How long a member that has followed a recovery waits for a leader. The brokers find each other within this time, and the source of a recovery leads at once. */
@@ -31,7 +31,7 @@ export function decideWithData(input: StartInput): Step {
   if (identity === undefined) return refuse({ kind: "log-lost", memberId: undefined });
   const retirement = retirementIn(input.directory.record, identity.clusterId);
   return (
-    force(input, identity) ??
+    decideForceNewCluster(input, identity) ??
     refuseOtherClusterName(input, identity) ??
     (retirement?.state === "replaced" ? quarantineReplacedData(input, retirement) : undefined) ??
     refuseClone(input, identity) ??
@@ -39,7 +39,7 @@ export function decideWithData(input: StartInput): Step {
     confirmMove(input, identity) ??
     checkCancellation(input, identity) ??
     checkSuccessorAtStart(input, identity) ??
-    healUnfitData(input, identity) ??
+    healUnusableData(input, identity) ??
     confirmMembership(input, identity) ??
     (input.directory.contents === "member" ? runWithData(input, identity) : replaceLostData(input, identity))
   );
@@ -70,7 +70,7 @@ function writeMove(input: StartInput, identity: Identity): Step | undefined {
 function confirmMembership(input: StartInput, identity: Identity): Step | undefined {
   const { record } = input.directory;
   if (record.recovery.state !== "following") return undefined;
-  const connection = connectAs(input, identity);
+  const connection = connectAsMember(input, identity);
   if (connection !== undefined) return connection;
   const { memberId: id, clusterId, peers } = identity;
   const outcome = requestAdmission(input, "admission", { id, clusterId, requestedRole: chooseRequestedRole(input) });
@@ -97,22 +97,22 @@ function confirmMembership(input: StartInput, identity: Identity): Step | undefi
 function replaceLostData(input: StartInput, identity: Identity): Step {
   const mayHeal = needsNewId(input) || (input.flags.autoHeal && identity.peers.length > 0);
   if (!mayHeal) return refuse({ kind: "emptied", memberId: identity.memberId });
-  return connectAs(input, identity) ?? joinUnderNewId(input, identity.clusterId);
+  return connectAsMember(input, identity) ?? joinUnderNewId(input, identity.clusterId);
 }
 
 function runWithData(input: StartInput, identity: Identity): Step {
   const { flags, directory } = input;
   const { cluster, clusterId } = identity;
-  const abandonedUrls = leftUrls(input, identity);
+  const abandonedUrls = abandonedPeerUrls(input, identity);
   const warnings: StartWarning[] = [];
   if (flags.forceNewCluster) warnings.push({ kind: "force-ignored", because: "repeated" });
   if (abandonedUrls.length > 0) warnings.push({ kind: "moved", from: abandonedUrls });
-  if ((flags.givenCluster ?? cluster) !== cluster)
+  if ((flags.explicitCluster ?? cluster) !== cluster)
     warnings.push({ kind: "token-ignored", cluster, hasMoved: abandonedUrls.length > 0 });
-  const forced = flags.forceNewCluster ? { clusterId, token: flags.givenCluster } : undefined;
+  const forced = flags.forceNewCluster ? { clusterId, token: flags.explicitCluster } : undefined;
   const lineage = lineageOf(directory.record, clusterId);
   return (
-    connectAs(input, identity) ?? {
+    connectAsMember(input, identity) ?? {
       kind: "run",
       identity: { ...identity, forced },
       lineage,

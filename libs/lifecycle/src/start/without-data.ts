@@ -2,12 +2,12 @@ import type { RefusalReason } from "../advice";
 import { bootstrap } from "../bootstrap";
 import { findCluster } from "../brokers";
 import type { StartInput } from "../facts";
-import { hasLeftFormerId, joinAsAdded, joinUnderNewId, needsNewId, joinRestoredCluster } from "../join";
+import { hasAbandonedFormerId, joinAsAdded, joinUnderNewId, needsNewId, joinRestoredCluster } from "../join";
 import { refuse, type Step } from "../step";
 
 /** Decides for a directory in which no member has run. */
 export function decideWithoutData(input: StartInput): Step {
-  const { givenIds: explicitIds, whenEmpty, autoHeal } = input.flags;
+  const { explicitIds, whenEmpty, autoHeal } = input.flags;
   const { identity, agreement } = input.directory.record;
   const flagConflict = findFlagConflict(input);
   if (flagConflict !== undefined) return refuse(flagConflict);
@@ -32,14 +32,14 @@ function wasNeverMember({ directory: { hasQuarantined, record } }: StartInput): 
 /** Finds flags that don't fit an empty directory. */
 function findFlagConflict(input: StartInput): RefusalReason | undefined {
   const { flags, directory } = input;
-  const { givenIds: explicitIds, whenEmpty } = flags;
+  const { explicitIds, whenEmpty } = flags;
   const { identity, directoryId } = directory.record;
   const isJoining = needsNewId(input);
   if (flags.forceNewCluster && !isJoining && (explicitIds !== undefined || whenEmpty === "found"))
     return { kind: "force-needs-data" };
   // The files may be the directory of `quorate member`, which a raft-node with `--join` would replace as if its data were lost.
   const mayHaveOtherFiles = flags.isSeparateNode
-    ? hasLeftFormerId(input)
+    ? hasAbandonedFormerId(input)
     : isJoining || whenEmpty === "found";
   if (directory.contents === "other-files" && !mayHaveOtherFiles) return { kind: "other-files" };
   // An initial member's id depends on the token, and the other initial members may know it already.

@@ -18,7 +18,7 @@ export function randomClusterId(keepsName: boolean): bigint {
 }
 
 /** Whether a cluster with this id was forced or recovered under the name of its former cluster. */
-export function isSeparated(clusterId: bigint): boolean {
+export function reusesClusterName(clusterId: bigint): boolean {
   return clusterId === withChecksum(clusterId);
 }
 

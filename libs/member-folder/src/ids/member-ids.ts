@@ -25,7 +25,7 @@ export function withInitialMemberIds(initialMembers: readonly InitialMember[], t
  * @param directories Ids of the initial members' data directories. They make sure that initial members with new disks get a new cluster id.
  *   Without them, the id is the same as in etcd.
  */
-export function foundedClusterId(
+export function bootstrapClusterId(
   members: readonly bigint[],
   directories: ReadonlyMap<bigint, string> = new Map(),
 ): bigint {

@@ -29,7 +29,7 @@ import {
 } from "../record-schema";
 
 export const BOOTSTRAP_FILE_SCHEMA = AGREEMENT.partial().extend({ directoryId: z.string(), hasBegun: z.boolean() });
-export const ADMISSION = z.object({ memberId: ID, isGranted: z.boolean() });
+export const ADMISSION_FILE_SCHEMA = z.object({ memberId: ID, isGranted: z.boolean() });
 export const FLAT_RETIREMENT = RETIRED.pick({ clusterId: true, fromIndex: true }).extend({
   cause: RETIRED.shape.state,
   kept: RETIRED.shape.extraWrites,
@@ -41,7 +41,7 @@ export const FLAT_RECORD = ADDRESSES.omit({ own: true }).extend({
   identity: IDENTITY.optional(),
   lineage: LINEAGE.optional(),
   agreement: AGREEMENT.optional(),
-  admission: ADMISSION.optional(),
+  admission: ADMISSION_FILE_SCHEMA.optional(),
   retirement: FLAT_RETIREMENT.optional(),
   rivalId: ID.optional(),
   peerUrls: ADDRESSES.shape.own,
@@ -64,7 +64,7 @@ export type FlatRecord = z.infer<typeof FLAT_RECORD>;
 export interface OldFiles {
   readonly record?: FlatRecord | undefined;
   readonly bootstrap?: z.infer<typeof BOOTSTRAP_FILE_SCHEMA> | undefined;
-  readonly admission?: z.infer<typeof ADMISSION> | "corrupt" | undefined;
+  readonly admission?: z.infer<typeof ADMISSION_FILE_SCHEMA> | "corrupt" | undefined;
   readonly hasLog?: boolean;
   readonly anchor?: { readonly memberId: bigint; readonly clusterId: bigint } | undefined;
 }

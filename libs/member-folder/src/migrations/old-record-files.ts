@@ -6,7 +6,7 @@ import { readJsonFileUnlessCorrupt } from "@quorate/storage";
 import * as z from "zod";
 import { readAnchor, LOG_DIRECTORY } from "../node/anchor-of";
 import { RECORD_FILE, RECORD_FORMAT } from "../record-schema";
-import { ADMISSION, FLAT_RECORD, BOOTSTRAP_FILE_SCHEMA, upgradeOldFiles } from "./flat-record";
+import { ADMISSION_FILE_SCHEMA, FLAT_RECORD, BOOTSTRAP_FILE_SCHEMA, upgradeOldFiles } from "./flat-record";
 
 export const BOOTSTRAP_FILE = "founding.json";
 const ADMISSION_FILE = "admission.json";
@@ -19,7 +19,7 @@ export function readOldRecord(dataDir: string): MemberRecord | undefined {
   const bootstrap = readJsonFileUnlessCorrupt(join(dataDir, BOOTSTRAP_FILE), { format: 1, schema: BOOTSTRAP_FILE_SCHEMA });
   const admissionPath = join(dataDir, ADMISSION_FILE);
   const admission = existsSync(admissionPath)
-    ? (readJsonFileUnlessCorrupt(admissionPath, { format: 1, schema: ADMISSION }) ?? "corrupt")
+    ? (readJsonFileUnlessCorrupt(admissionPath, { format: 1, schema: ADMISSION_FILE_SCHEMA }) ?? "corrupt")
     : undefined;
   if ((record ?? bootstrap ?? admission) === undefined) return undefined;
   const hasLog = existsSync(join(dataDir, LOG_DIRECTORY));

@@ -1,5 +1,5 @@
 import type { Identity } from "@quorate/lifecycle";
-import { foundedClusterId, initialMemberId } from "../ids/member-ids";
+import { bootstrapClusterId, initialMemberId } from "../ids/member-ids";
 
 /** Infers `forced` for the oldest `member.json`, which doesn't record a `--force-new-cluster`. The id of such a cluster was derived in a way that can be recognized. */
 export function inferForced({
@@ -7,6 +7,6 @@ export function inferForced({
   memberId,
   clusterId,
 }: Omit<Identity, "forced">): Identity["forced"] {
-  const isForced = clusterId === foundedClusterId([memberId, initialMemberId([cluster], cluster)]);
+  const isForced = clusterId === bootstrapClusterId([memberId, initialMemberId([cluster], cluster)]);
   return isForced ? { clusterId, token: cluster } : undefined;
 }

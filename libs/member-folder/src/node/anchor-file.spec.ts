@@ -53,7 +53,7 @@ describe("AnchorFile", () => {
     anchor.write({ ...record, incarnation: 2 });
 
     using reopened = SlottedAnchor.open(new AnchorFile(path));
-    expect(reopened.found).toMatchObject({ incarnation: 2 });
+    expect(reopened.recordAtOpen).toMatchObject({ incarnation: 2 });
   });
 
   it("counts a truncated newest slot as corrupt, and uses the other one", () => {
@@ -66,7 +66,7 @@ describe("AnchorFile", () => {
     writeFileSync(path, readFileSync(path).subarray(0, 4096 + 500));
 
     using anchor = SlottedAnchor.open(new AnchorFile(path));
-    expect(anchor.found).toEqual(record);
+    expect(anchor.recordAtOpen).toEqual(record);
     expect(anchor.corruptSlots).toBe(1);
   });
 

@@ -18,5 +18,5 @@ export function readAnchor(dataDir: string): AnchorRecord | undefined {
   // eslint-disable-next-line quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts
   if (!existsSync(path)) return undefined;
   using anchor = SlottedAnchor.open(new AnchorFile(path));
-  return anchor.found;
+  return anchor.recordAtOpen;
 }

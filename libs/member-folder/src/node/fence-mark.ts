@@ -46,7 +46,7 @@ export function readFence(dataDir: string): FenceMarker | undefined {
 }
 
 /** Fences the member in `dataDir`, durably. An existing marker is kept, because the first corruption matters most. */
-export function putFence(dataDir: string, marker: FenceMarker): void {
+export function writeFence(dataDir: string, marker: FenceMarker): void {
   const path = join(dataDir, FENCE_FILE);
   if (existsSync(path)) return;
   writeJsonFile(path, FENCE_JSON, marker);

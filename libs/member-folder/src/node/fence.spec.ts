@@ -9,7 +9,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { explainFence, FENCE_FILE, readFence, putFence, type FenceMarker } from "./fence-mark";
+import { explainFence, FENCE_FILE, readFence, writeFence, type FenceMarker } from "./fence-mark";
 import { recoverMember, RecoveryRefusedError } from "./recover-member";
 
 const MARK: FenceMarker = {
@@ -36,8 +36,8 @@ describe("the fence of a member", () => {
 
   it("is missing until it is written, and then holds the first corruption", () => {
     expect(readFence(dataDir)).toBeUndefined();
-    putFence(dataDir, MARK);
-    putFence(dataDir, { ...MARK, why: "something that followed from it" });
+    writeFence(dataDir, MARK);
+    writeFence(dataDir, { ...MARK, why: "something that followed from it" });
     expect(readFence(dataDir)).toEqual(MARK);
   });
 
@@ -65,7 +65,7 @@ describe("the fence of a member", () => {
   });
 
   it("is lifted when the state is moved aside, and all other files stay", () => {
-    putFence(dataDir, MARK);
+    writeFence(dataDir, MARK);
     expect(recoverMember(dataDir)).toBe(join(dataDir, "state.damaged-1"));
     expect(readdirSync(dataDir).sort()).toEqual(["raft", "state.damaged-1"]);
     expect(readFileSync(join(dataDir, "state.damaged-1", "CURRENT"), "utf8")).toBe("state");
@@ -74,10 +74,10 @@ describe("the fence of a member", () => {
   it("can be lifted several times, and every state that was moved aside is kept", () => {
     for (const times of [1, 2]) {
       mkdirSync(join(dataDir, "state"), { recursive: true });
-      putFence(dataDir, MARK);
+      writeFence(dataDir, MARK);
       expect(recoverMember(dataDir)).toBe(join(dataDir, `state.damaged-${times}`));
     }
-    putFence(dataDir, MARK);
+    writeFence(dataDir, MARK);
     expect(recoverMember(dataDir)).toBeUndefined(); // as after a crash in between
     expect(readFence(dataDir)).toBeUndefined();
   });
@@ -87,7 +87,7 @@ describe("the fence of a member", () => {
     ["the log is damaged", { part: "log" }],
     ["no other member has the state", { isOnlyCopy: true }],
   ])("stays, and so do all files, if %s", (_when, fields) => {
-    if (fields !== undefined) putFence(dataDir, { ...MARK, ...fields });
+    if (fields !== undefined) writeFence(dataDir, { ...MARK, ...fields });
     const before = readdirSync(dataDir);
     expect(() => recoverMember(dataDir)).toThrow(RecoveryRefusedError);
     expect(readdirSync(dataDir)).toEqual(before);

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hindranceOnDisk, isQuarantining, quarantineData } from "./quarantine";
+import { reasonNotToQuarantine, isQuarantining, quarantineData } from "./quarantine";
 
 describe("setting a member's data aside", () => {
   let dataDir: string;
@@ -34,21 +34,21 @@ describe("setting a member's data aside", () => {
 
   it("needs room for a second copy of the corrupt part", () => {
     const given = (freeBytes: number) => ({ perHourMax: 2, now: Date.now(), freeBytes });
-    expect(hindranceOnDisk(dataDir, "log", given(1999))).toContain("no room");
-    expect(hindranceOnDisk(dataDir, "log", given(2000))).toBeUndefined();
-    expect(hindranceOnDisk(dataDir, "state", given(1000))).toBeUndefined();
+    expect(reasonNotToQuarantine(dataDir, "log", given(1999))).toContain("no room");
+    expect(reasonNotToQuarantine(dataDir, "log", given(2000))).toBeUndefined();
+    expect(reasonNotToQuarantine(dataDir, "state", given(1000))).toBeUndefined();
   });
 
   it("is done to a state only so often within an hour", () => {
-    expect(hindranceOnDisk(dataDir, "state", { perHourMax: 1, now: Date.now() })).toContain(
+    expect(reasonNotToQuarantine(dataDir, "state", { perHourMax: 1, now: Date.now() })).toContain(
       "--auto-heal-limit",
     );
-    expect(hindranceOnDisk(dataDir, "state", { perHourMax: 1, now: Date.now() + 3_601_000 })).toBeUndefined();
+    expect(reasonNotToQuarantine(dataDir, "state", { perHourMax: 1, now: Date.now() + 3_601_000 })).toBeUndefined();
   });
 
   it.each([-2, 2])("is not held up by a copied state whose note is %i hours from now", (hours) => {
     const now = Date.now();
     writeFileSync(join(dataDir, "state.damaged-1", `set-aside-at-${now + hours * 3_600_000}`), "");
-    expect(hindranceOnDisk(dataDir, "state", { perHourMax: 1, now })).toBeUndefined();
+    expect(reasonNotToQuarantine(dataDir, "state", { perHourMax: 1, now })).toBeUndefined();
   });
 });

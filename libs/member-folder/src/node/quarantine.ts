@@ -11,7 +11,7 @@ const QUARANTINE_PREFIX = "set-aside-";
 /** The name of the quarantine directory until everything has been moved into it. */
 const UNFINISHED_DIRECTORY = "setting-aside";
 /** A temporary directory that holds a replica while it is inspected. */
-export const SCRATCH = "measured.copy";
+export const SCRATCH_DIRECTORY = "measured.copy";
 /** The file that says where the backups are. It is never quarantined, because that is when it matters most. */
 export const SOURCES_FILE = "sources.json";
 const HOUR_MS = 3_600_000;
@@ -41,7 +41,7 @@ export function listQuarantined(dataDir: string): string[] {
 }
 
 /** Returns why the corrupt part must not be quarantined and fetched again now. */
-export function hindranceOnDisk(
+export function reasonNotToQuarantine(
   dataDir: string,
   part: CorruptPart,
   {

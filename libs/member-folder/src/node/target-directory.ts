@@ -24,7 +24,7 @@ export class RestoreTargetError extends Error {
  */
 export async function fillDirectory<T>(target: string, fill: (directory: string) => Promise<T>): Promise<T> {
   const path = resolve(target);
-  const exists = checkTarget(path);
+  const exists = checkRestoreTarget(path);
   const directory = exists ? path : `${path}${TEMPORARY_SUFFIX}${randomBytes(4).toString("hex")}`;
   try {
     if (!exists) {
@@ -53,7 +53,7 @@ export async function fillDirectory<T>(target: string, fill: (directory: string)
  * @returns Whether there is an empty directory.
  * @throws {RestoreTargetError}
  */
-export function checkTarget(path: string): boolean {
+export function checkRestoreTarget(path: string): boolean {
   const stats = lstatSync(path, { throwIfNoEntry: false });
   if (stats === undefined) return false;
   if (stats.isSymbolicLink())

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { messageOf } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/files";
 import type { Identity } from "@quorate/lifecycle";
-import { CorruptJsonError, readJsonFile, StorageFormatError, storedJson } from "@quorate/storage";
+import { CorruptJsonError, readJsonFile, StorageFormatError, formatStoredJson } from "@quorate/storage";
 import { StoredMemberError } from "../errors";
 import { inferForced } from "../migrations/unnoted-force";
 import { IDENTITY } from "../record-schema";
@@ -38,5 +38,5 @@ export function readMember(dataDir: string): Identity | undefined {
 export async function writeMember(dataDir: string, member: Identity): Promise<void> {
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
   const stored = { ...member, forced: member.forced ?? null };
-  await replaceFileAsync(join(dataDir, MEMBER_FILE), storedJson(MEMBER_JSON, stored));
+  await replaceFileAsync(join(dataDir, MEMBER_FILE), formatStoredJson(MEMBER_JSON, stored));
 }

@@ -51,7 +51,7 @@ export function ensureDirectoryId(dataDir: string): string {
 }
 
 /** Whether the member in `dataDir` has a log with which it may have voted. If so, its data must be kept. */
-export function hasBegun(dataDir: string): boolean {
+export function hasActiveLog(dataDir: string): boolean {
   return existsSync(join(dataDir, LOG_DIRECTORY)) && readRecord(dataDir).membership.state === "active";
 }
 

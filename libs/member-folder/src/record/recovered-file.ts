@@ -6,7 +6,7 @@ import { NONE, type MemberRecord } from "@quorate/lifecycle";
 import type { Lineage } from "@quorate/lineage";
 import { ID, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
-import { isSeparated } from "../ids/cluster-id";
+import { reusesClusterName } from "../ids/cluster-id";
 import { RECOVERY_ID } from "../record-schema";
 import { readRecoveryFile, RECOVERY_FORMAT } from "./recovery-file";
 
@@ -60,7 +60,7 @@ function resolveLineage({ identity, lineage }: MemberRecord, formerIds: readonly
   if (identity === undefined) return lineage;
   const { clusterId, forced } = identity;
   if (lineage !== undefined && [clusterId, forced?.clusterId].includes(lineage.clusterId)) return lineage;
-  const isOwn = isSeparated(clusterId) && formerIds.length > 0 && !formerIds.includes(clusterId);
+  const isOwn = reusesClusterName(clusterId) && formerIds.length > 0 && !formerIds.includes(clusterId);
   return isOwn ? { clusterId, ancestors: formerIds.map((id) => ({ clusterId: id })) } : undefined;
 }
 

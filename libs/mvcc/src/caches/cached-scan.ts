@@ -23,7 +23,7 @@ export interface CachedScanDependencies {
   readonly engine: ReadView;
   readonly cache: KeyValueCache;
   /** If true, the reader gets views into the cache's memory, including large values. If false, it gets copies of the rows. */
-  readonly lends: boolean;
+  readonly isZeroCopy: boolean;
 }
 
 /** A scan of the engine over keys that the cache may lack. */
@@ -71,7 +71,7 @@ export class CachedScan implements RowIterator {
   }
 
   #readChunk(from: Uint8Array): void {
-    const { cache, lends: isZeroCopy } = this.dependencies;
+    const { cache, isZeroCopy } = this.dependencies;
     const cached =
       this.#gap === undefined ? cache.rowsFrom(from, this.bounds.to, this.#chunkRows) : undefined;
     this.#mustCopy = cached !== undefined && !isZeroCopy;
@@ -102,7 +102,7 @@ export class CachedScan implements RowIterator {
     this.#chunk = chunk;
     this.#nextChunkStart = row === undefined ? this.#gap.to : successorOf(row.key);
     if (row === undefined) this.#closeGap();
-    if (options.keysOnly !== true) cache.offerRows(from, this.#nextChunkStart, chunk);
+    if (options.keysOnly !== true) cache.admitRows(from, this.#nextChunkStart, chunk);
   }
 
   #closeGap(): void {

@@ -1,5 +1,5 @@
 import { decodeUtf8, utf8 } from "@quorate/base";
-import { MvccFixture, shown, type Write } from "../../testing/mvcc-fixture";
+import { MvccFixture, formatKeyValues, type Write } from "../../testing/mvcc-fixture";
 import { deleteRequest, putRequest, rangeRequest } from "../../testing/requests";
 import { previousKeyValues } from "../history/event-log";
 import type { KeyValue } from "../model/types";
@@ -28,11 +28,11 @@ class Cached {
   }
 
   write(...commands: Write[]): ReturnType<MvccFixture["run"]> {
-    this.cache.tidy();
+    this.cache.reclaim();
     const session = this.store.run(commands);
     const batch = this.store.store.batch();
     session.flush(batch);
-    this.view.changed(session.changedRows);
+    this.view.applyChanges(session.changedRows);
     batch.write({ sync: false });
     this.store.revision = session.revision;
     return session;
@@ -44,7 +44,7 @@ class Cached {
   }
 
   list(from: number, to: number): readonly KeyValue[] {
-    this.cache.tidy();
+    this.cache.reclaim();
     return range(this.view, rangeRequest(keyOf(from), keyOf(to)), this.store.revision).kvs;
   }
 
@@ -75,7 +75,7 @@ describe("CachedView", () => {
       cached.fill(0, 700);
       cached.fill(100, 200, 1);
       cached.write((session) => session.deleteRange(deleteRequest(keyOf(200), keyOf(600))));
-      expect(shown(cached.list(50, 650))).toEqual([
+      expect(formatKeyValues(cached.list(50, 650))).toEqual([
         ...expected(50, 100),
         ...expected(100, 200, 1),
         ...expected(600, 650),
@@ -89,8 +89,8 @@ describe("CachedView", () => {
     cached.fill(0, 700);
     cached.restart();
     expect(cached.callsOf(() => cached.list(100, 600))).toBeGreaterThan(0);
-    expect(cached.callsOf(() => expect(shown(cached.list(200, 500))).toEqual(expected(200, 500)))).toBe(0);
-    expect(shown(cached.list(0, 700))).toEqual(expected(0, 700));
+    expect(cached.callsOf(() => expect(formatKeyValues(cached.list(200, 500))).toEqual(expected(200, 500)))).toBe(0);
+    expect(formatKeyValues(cached.list(0, 700))).toEqual(expected(0, 700));
   });
 
   it("has the values that the last batch has superseded", () => {
@@ -108,7 +108,7 @@ describe("CachedView", () => {
     const cached = withAllKeys(1024 * 1024 * KIB);
     for (let round = 0; round < 30; round += 1) cached.fill(0, 100, round);
     expect(cached.cache.bytes).toBeLessThan(1100 * KIB);
-    expect(cached.callsOf(() => expect(shown(cached.list(0, 100))).toEqual(expected(0, 100, 29)))).toBe(0);
+    expect(cached.callsOf(() => expect(formatKeyValues(cached.list(0, 100))).toEqual(expected(0, 100, 29)))).toBe(0);
   });
 
   it("stays within its memory, and keeps what is read often while long lists pass", () => {
@@ -117,7 +117,7 @@ describe("CachedView", () => {
     for (let round = 0; round < 4; round += 1) cached.list(1000, 1040);
     for (let round = 0; round < 2; round += 1)
       for (let from = 0; from < 2000; from += 50) {
-        expect(shown(cached.list(from, from + 50))).toEqual(expected(from, from + 50));
+        expect(formatKeyValues(cached.list(from, from + 50))).toEqual(expected(from, from + 50));
         expect(cached.cache.bytes).toBeLessThanOrEqual(512 * KIB);
       }
     expect(cached.callsOf(() => cached.list(1000, 1040))).toBe(0);
@@ -128,13 +128,13 @@ describe("CachedView", () => {
     cached.fill(0, 1500);
     expect(cached.cache.bytes).toBeGreaterThan(2048 * KIB);
     cached.cache.limit = 1280 * KIB;
-    while (cached.cache.tidy());
+    while (cached.cache.reclaim());
     expect(cached.cache.bytes).toBeLessThanOrEqual(1280 * KIB);
     const keys = rangeRequest(END, END, { keysOnly: true });
     expect(
       cached.callsOf(() => expect(range(cached.view, keys, cached.store.revision).count).toBe(1500)),
     ).toBe(0);
-    expect(shown(cached.list(0, 1500))).toEqual(expected(0, 1500));
+    expect(formatKeyValues(cached.list(0, 1500))).toEqual(expected(0, 1500));
   });
 
   it("stays within its memory while many empty ranges are read", () => {
@@ -149,10 +149,10 @@ describe("CachedView", () => {
     const cached = withAllKeys(256 * KIB);
     cached.fill(0, 20);
     const kept = cached.list(0, 20);
-    const lent = cached.view.lend(() => cached.list(0, 20));
-    expect(shown(lent)).toEqual(expected(0, 20));
+    const lent = cached.view.readZeroCopy(() => cached.list(0, 20));
+    expect(formatKeyValues(lent)).toEqual(expected(0, 20));
     for (let round = 1; round < 20; round += 1) cached.fill(0, 20, round);
-    expect(shown(kept)).toEqual(expected(0, 20));
-    expect(shown(lent)).not.toEqual(expected(0, 20));
+    expect(formatKeyValues(kept)).toEqual(expected(0, 20));
+    expect(formatKeyValues(lent)).not.toEqual(expected(0, 20));
   });
 });

@@ -25,7 +25,7 @@ export class CachedView implements ReadView {
       const value = this.cache.valueOf(version);
       return value === undefined || this.#isZeroCopy ? value : copyBytes(value);
     },
-    offer: (versions, values) => this.cache.offerValues(versions, values),
+    admit: (versions, values) => this.cache.admitValues(versions, values),
   };
 
   constructor(
@@ -38,7 +38,7 @@ export class CachedView implements ReadView {
   }
 
   /** Runs `read` without copying the bytes that it gets from the cache. The result is valid only until the cache is changed or reclaims memory. */
-  lend<Result>(read: () => Result): Result {
+  readZeroCopy<Result>(read: () => Result): Result {
     this.#isZeroCopy = true;
     try {
       return read();
@@ -51,7 +51,7 @@ export class CachedView implements ReadView {
     const cached = column === "latest" ? this.cache.getRow(key) : "unknown";
     if (cached !== "unknown") return cached;
     const row = this.engine.get(column, key);
-    if (column === "latest" && row !== undefined) this.cache.offerRow(key, row);
+    if (column === "latest" && row !== undefined) this.cache.admitRow(key, row);
     return row;
   }
 
@@ -75,7 +75,7 @@ export class CachedView implements ReadView {
     const { engine, cache } = this;
     const isCacheable = column === "latest" && options.reverse !== true && options.seeksBack !== true;
     if (!isCacheable || cache.bytesMax === 0) return engine.scan(column, from, to, options);
-    return new CachedScan({ from, to, options }, { engine, cache, lends: this.#isZeroCopy });
+    return new CachedScan({ from, to, options }, { engine, cache, isZeroCopy: this.#isZeroCopy });
   }
 
   readNamed(column: MvccColumn, scan: NamedScan): NamedRows | undefined {
@@ -84,7 +84,7 @@ export class CachedView implements ReadView {
   }
 
   /** Applies changes of `latest` to the cache. It must be called for every change before the next read. */
-  changed(rows: Iterable<ChangedLatestRow>, removed: readonly RemovedSpan[] = []): void {
+  applyChanges(rows: Iterable<ChangedLatestRow>, removed: readonly RemovedSpan[] = []): void {
     for (const { names } of removed)
       for (const name of names) this.cache.change(keyFromBinaryString(name, SCRATCH_KEY), undefined);
     for (const { key, row, largeValue } of rows) this.cache.change(key, row, largeValue);

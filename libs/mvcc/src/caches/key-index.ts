@@ -15,7 +15,7 @@ interface Page {
 }
 
 /** Records of consecutive keys: the store has no other key between them. */
-export interface Run {
+export interface RecordRun {
   /** The records' addresses. The array is valid until the index changes. */
   readonly addresses: Int32Array;
   /** Where the rest of the range begins; `undefined` if there is none. */
@@ -136,7 +136,7 @@ export class KeyIndex {
    *
    * @returns `undefined` if the index may lack some keys there.
    */
-  runFrom(from: Uint8Array, to: Uint8Array | undefined, keysMax: number): Run | undefined {
+  runFrom(from: Uint8Array, to: Uint8Array | undefined, keysMax: number): RecordRun | undefined {
     this.#seekPage(from);
     const { addresses, size, isComplete } = this.#page;
     if (!isComplete) return undefined;

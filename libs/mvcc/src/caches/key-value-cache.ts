@@ -8,7 +8,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { KeyValue, Revision } from "../model/types";
 import type { ReferringVersion, Row } from "../model/view";
-import { isReferring, modRevisionOfLatest, subRevisionOfLatest } from "../rows/latest-row";
+import { hasValueReference, modRevisionOfLatest, subRevisionOfLatest } from "../rows/latest-row";
 import { KeyIndex } from "./key-index";
 import { RecentMisses } from "./recent-misses";
 import { Slabs, type Address } from "./slabs";
@@ -135,12 +135,12 @@ export class KeyValueCache {
   }
 
   /** Adds a row that was read from the engine, if the admission policy accepts it. */
-  offerRow(key: Uint8Array, row: Uint8Array): void {
+  admitRow(key: Uint8Array, row: Uint8Array): void {
     if (this.#shouldAdmit(key, MISS_KIND.rows, key.length + row.length)) this.#addRow(key, row);
   }
 
   /** Adds the rows that a scan of the engine returned, if the admission policy accepts them. They must be all rows from `from` (included) to `to` (excluded). */
-  offerRows(from: Uint8Array, to: Uint8Array | undefined, rows: readonly Row[]): void {
+  admitRows(from: Uint8Array, to: Uint8Array | undefined, rows: readonly Row[]): void {
     const bytes = rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     if (!this.#shouldAdmit(from, MISS_KIND.rows, bytes)) return;
     const areAllAdded = rows.every(({ key, value }) => this.#addRow(key, value));
@@ -148,7 +148,7 @@ export class KeyValueCache {
   }
 
   /** Adds large values that were read from the engine, if the admission policy accepts them. The values of superseded versions are ignored. */
-  offerValues(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): void {
+  admitValues(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): void {
     const bytes = values.reduce((sum, { length }) => sum + length, 0);
     if (!this.#shouldAdmit(versions[0]!.key, MISS_KIND.values, bytes)) return;
     const slabs = this.#slabs;
@@ -196,7 +196,7 @@ export class KeyValueCache {
    *
    * @returns True if more work is left.
    */
-  tidy(): boolean {
+  reclaim(): boolean {
     const slabs = this.#slabs;
     this.#superseded.length = 0;
     if (this.#supersededByRevision.size > 0) this.#supersededByRevision.clear();
@@ -223,13 +223,13 @@ export class KeyValueCache {
   }
 
   #fits(bytes: number): boolean {
-    return this.#hasCapacity && this.#slabs.takes(bytes);
+    return this.#hasCapacity && this.#slabs.canStore(bytes);
   }
 
   /** The admission policy: a cache that isn't full accepts everything, and a full one only reads that miss repeatedly. */
   #shouldAdmit(firstKey: Uint8Array, kind: number, bytes: number): boolean {
     if (!this.#isFull) return true;
-    return this.#hasCapacity && this.#misses.isRepeated(firstKey, kind, bytes, WATERMARKS.full * this.#limit);
+    return this.#hasCapacity && this.#misses.recordMiss(firstKey, kind, bytes, WATERMARKS.full * this.#limit);
   }
 
   /** @returns True if the cache has the key afterwards. */
@@ -249,7 +249,7 @@ export class KeyValueCache {
     if (!this.#index.find(key)) return undefined;
     const { address } = this.#index;
     const row = this.#slabs.row(address);
-    const isSameVersion = modRevisionOfLatest(row) === modRevision && isReferring(row) && subRevisionOfLatest(row) === value.sub;
+    const isSameVersion = modRevisionOfLatest(row) === modRevision && hasValueReference(row) && subRevisionOfLatest(row) === value.sub;
     return isSameVersion ? address : undefined;
   }
 

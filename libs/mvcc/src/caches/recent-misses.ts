@@ -15,7 +15,7 @@ export class RecentMisses {
    * @param kind Distinguishes reads that begin at the same key.
    * @returns True if the same read has missed before, and that miss and all later ones add up to at most `withinBytes`.
    */
-  isRepeated(firstKey: Uint8Array, kind: number, bytes: number, withinBytes: number): boolean {
+  recordMiss(firstKey: Uint8Array, kind: number, bytes: number, withinBytes: number): boolean {
     const missedAt = (this.#missedAt ??= new Float64Array(SLOTS));
     const slot = crc32(firstKey, kind) % SLOTS;
     const previousMiss = missedAt[slot]!;

@@ -83,7 +83,7 @@ export class Slabs {
   }
 
   /** True if a record with so many bytes of key, row and value isn't too large. */
-  takes(bytes: number): boolean {
+  canStore(bytes: number): boolean {
     return alignedRecordSize(bytes) <= RECORD_FRACTION_MAX * this.slabBytes;
   }
 

@@ -66,7 +66,7 @@ export class RemovedKeys {
    *
    * @returns The revision that deleted the key; `undefined` if no bulk deletion did.
    */
-  recall(key: Uint8Array): Revision | undefined {
+  markMaterialized(key: Uint8Array): Revision | undefined {
     const main = this.#findDeleteRevision(key);
     if (main !== undefined) this.#materialized.add(binaryString(key));
     return main;

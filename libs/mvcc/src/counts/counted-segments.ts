@@ -1,15 +1,15 @@
 import { compareBytes, EMPTY_BYTES, equalBytes, pushAll } from "@quorate/base";
 import { isBefore } from "../model/key-range";
-import type { Tail } from "../model/view";
+import type { RangeTail } from "../model/view";
 
 /** A number of keys, and the bytes of these keys and their values. */
-export interface Amount {
+export interface KeyTotals {
   count: number;
   bytes: number;
 }
 
 /** The keys from `from` (included) to `to` (excluded; `undefined`: no upper end). */
-export interface Segment extends Amount {
+export interface Segment extends KeyTotals {
   from: Uint8Array;
   readonly to: Uint8Array | undefined;
   /** The number of keys that the segment had when it was read. It is above the usual size if its keys are too long to be boundaries. */
@@ -60,12 +60,12 @@ export class CountedSegments {
   }
 
   /** The start of the first segment after `key`. */
-  nextFrom(key: Uint8Array): Uint8Array | undefined {
+  nextSegmentStart(key: Uint8Array): Uint8Array | undefined {
     return this.#segments[this.#indexAfter(key)]?.from;
   }
 
   /** The keys in a range; `undefined` unless segments cover exactly this range. */
-  sum(from: Uint8Array, to: Uint8Array | undefined): Amount | undefined {
+  sum(from: Uint8Array, to: Uint8Array | undefined): KeyTotals | undefined {
     const segments = this.#segments;
     const first = this.#indexAfter(from) - 1;
     const end = to === undefined ? segments.length : this.#indexAt(to);
@@ -103,7 +103,7 @@ export class CountedSegments {
   }
 
   /** Returns the shortest run of segments with the last `keys` keys of a range; `undefined` unless segments cover exactly this range. */
-  tail(from: Uint8Array, to: Uint8Array | undefined, keys: number): Tail | undefined {
+  tail(from: Uint8Array, to: Uint8Array | undefined, keys: number): RangeTail | undefined {
     if (this.sum(from, to) === undefined) return undefined;
     const tail = { from, to, count: 0 };
     const first = this.#indexAt(from);
@@ -171,7 +171,7 @@ export class CountedSegments {
   }
 
   /** Enforces the memory limit. If it is exceeded, neighbours are merged until half of the memory is free, so that this happens rarely. */
-  makeRoom(): void {
+  enforceMemoryLimit(): void {
     if (this.#bytes <= this.#bytesMax) return;
     for (;;) {
       this.#join();

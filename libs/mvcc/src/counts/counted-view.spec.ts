@@ -22,7 +22,7 @@ function counted(options?: CountedViewOptions) {
     view,
     write(...commands: readonly Write[]): void {
       const session = store.run(commands);
-      view.changed(session.changedRows);
+      view.applyChanges(session.changedRows);
       store.commit(session);
     },
     /** The number of keys read to count a range. */

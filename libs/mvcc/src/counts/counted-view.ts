@@ -7,7 +7,7 @@ import type { Revision } from "../model/types";
 import { PastVersions } from "../ranges/versions";
 import type {
   CountOptions,
-  ListedKeys,
+  ListPage,
   MvccColumn,
   NamedRows,
   NamedScan,
@@ -23,7 +23,7 @@ export interface CountedViewOptions {
   /** See `KeyCountsOptions`. */
   readonly segmentKeys?: number;
   /** Is called for each key that is counted or created, and so for every key once all are counted. The key is valid only during the call, and may be passed more than once. */
-  readonly sawKey?: ((key: Uint8Array) => void) | undefined;
+  readonly onKey?: ((key: Uint8Array) => void) | undefined;
 }
 
 /** The additional memory for the counts at past revisions, as a fraction of `bytesMax`. */
@@ -37,11 +37,11 @@ export class CountedView implements ReadView {
   readonly #pastCounts: PastCounts;
   readonly values: ReadView["values"];
   readonly hasLastingValues: ReadView["hasLastingValues"];
-  readonly #onKey: CountedViewOptions["sawKey"];
+  readonly #onKey: CountedViewOptions["onKey"];
 
   constructor(
     private readonly view: ReadView,
-    { bytesMax = 4 << 20, sawKey: onKey, ...options }: CountedViewOptions = {},
+    { bytesMax = 4 << 20, onKey, ...options }: CountedViewOptions = {},
   ) {
     this.#onKey = onKey;
     this.values = view.values;
@@ -75,12 +75,12 @@ export class CountedView implements ReadView {
     return lastKeys === undefined ? counted : { ...counted, tail: this.#currentCounts.tail(from, to, lastKeys) };
   }
 
-  listed(keys: ListedKeys): void {
+  recordPage(keys: ListPage): void {
     const countAll = (): number | undefined => {
       const { count, next } = this.#currentCounts.count(keys.from, keys.to, FIRST_PAGE_READS_MAX);
       return next === undefined ? count : undefined;
     };
-    this.#pastCounts.listed(keys, keys.isCurrent ? countAll : undefined);
+    this.#pastCounts.recordPage(keys, keys.isCurrent ? countAll : undefined);
   }
 
   /** Counts the current keys of a range, with their bytes. Stops after about `readMax` read keys. */
@@ -99,7 +99,7 @@ export class CountedView implements ReadView {
   }
 
   /** Applies changes of `latest` to the counts. It must be called for every change before the next count. */
-  changed(rows: Iterable<ChangedLatestRow>, removed: readonly RemovedSpan[] = []): void {
+  applyChanges(rows: Iterable<ChangedLatestRow>, removed: readonly RemovedSpan[] = []): void {
     for (const span of removed) this.#currentCounts.remove(span);
     for (const row of rows) {
       const countDelta = keyCountDelta(row);

@@ -19,10 +19,10 @@
  * stay exact then, but read more keys.
  */
 import { binaryString, binaryStringToBytes, compareBytes, EMPTY_BYTES } from "@quorate/base";
-import { CountedSegments, type Amount, type KeySpaceRegion, type Segment } from "./counted-segments";
+import { CountedSegments, type KeyTotals, type KeySpaceRegion, type Segment } from "./counted-segments";
 import { isBefore } from "../model/key-range";
 import type { RemovedSpan } from "../changes/removed-keys";
-import type { KeyCount, Tail } from "../model/view";
+import type { KeyCount, RangeTail } from "../model/view";
 
 /** Reads keys in order. `bytes` is the size of a key with its value, if sizes are wanted. */
 export interface KeyReader extends Disposable {
@@ -68,7 +68,7 @@ export class KeyCounts {
   /** How often each short range was counted, by its start as a binary string. */
   readonly #shortCounts = new Map<string, number>();
   #isRefined = false;
-  #total: Amount | undefined;
+  #total: KeyTotals | undefined;
 
   constructor(open: OpenKeys, options: KeyCountsOptions) {
     this.#openKeys = open;
@@ -113,12 +113,12 @@ export class KeyCounts {
     );
     if (!canBeBoundaries || (scanned.next === undefined && !this.#isOftenCounted(from))) return scanned;
     const counted = this.#countSegments(Uint8Array.from(from), to && Uint8Array.from(to), readMax);
-    this.#segments.makeRoom();
+    this.#segments.enforceMemoryLimit();
     return counted;
   }
 
   /** See {@link CountedSegments.tail}. */
-  tail(from: Uint8Array, to: Uint8Array | undefined, keys: number): Tail | undefined {
+  tail(from: Uint8Array, to: Uint8Array | undefined, keys: number): RangeTail | undefined {
     return this.#segments.tail(from, to, keys);
   }
 
@@ -161,7 +161,7 @@ export class KeyCounts {
     for (let index = 0; index < names.length;) {
       const key = binaryStringToBytes(names[index]!);
       const segment = this.#segments.findSegment(key);
-      const to = segment === undefined ? this.#segments.nextFrom(key) : segment.to;
+      const to = segment === undefined ? this.#segments.nextSegmentStart(key) : segment.to;
       const end = to && binaryString(to);
       const first = index;
       let bytes = 0;
@@ -195,7 +195,7 @@ export class KeyCounts {
     const segments = this.#readSegments(region.from, region.to, readMax);
     if (region.segment === undefined) this.#segments.add(segments);
     else this.#segments.replace(region.segment, withRemainder(region.segment, segments));
-    this.#segments.makeRoom();
+    this.#segments.enforceMemoryLimit();
   }
 
   #isOftenCounted(from: Uint8Array): boolean {
@@ -228,7 +228,7 @@ export class KeyCounts {
     for (let position = from; ;) {
       const segment = this.#segments.findSegment(position);
       if (segment === undefined) {
-        const next = this.#segments.nextFrom(position);
+        const next = this.#segments.nextSegmentStart(position);
         const end = next !== undefined && isBefore(next, to) ? next : to;
         const segments = this.#readSegments(position, end, Math.min(readMax - read, ADDED_KEYS_MAX));
         this.#segments.add(segments);
@@ -294,7 +294,7 @@ function withRemainder(segment: Segment, readSegments: readonly Segment[]): read
   return to === segment.to ? readSegments : [...readSegments, { from: to!, to: segment.to, ...subtractTotals(segment, readSegments) }];
 }
 
-function subtractTotals(total: Amount, parts: readonly Amount[]): Amount {
+function subtractTotals(total: KeyTotals, parts: readonly KeyTotals[]): KeyTotals {
   return {
     count: parts.reduce((remainder, { count }) => remainder - count, total.count),
     bytes: parts.reduce((remainder, { bytes }) => remainder - bytes, total.bytes),

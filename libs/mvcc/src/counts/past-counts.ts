@@ -9,7 +9,7 @@ import { binaryString, compareBytes, Deque, equalBytes, successorOf } from "@quo
 import { indexOfKey } from "../changes/sorted-rows";
 import { isBefore } from "../model/key-range";
 import type { Revision } from "../model/types";
-import type { KeyCount, ListedKeys } from "../model/view";
+import type { KeyCount, ListPage } from "../model/view";
 import type { KeyReader } from "./key-counts";
 
 /** A paginated list, identified by its revision and the end of its range. */
@@ -83,7 +83,7 @@ export class PastCounts {
    *
    * @param countAll Counts the keys from the start of the page on, if that is cheap.
    */
-  listed({ revision: at, from, to, count, next }: ListedKeys, countAll?: () => number | undefined): void {
+  recordPage({ revision: at, from, to, count, next }: ListPage, countAll?: () => number | undefined): void {
     this.#enforceMemoryLimit();
     const { list, key, rank } = this.#checkpointBefore(at, from, to);
     if (!equalBytes(key, from)) return;

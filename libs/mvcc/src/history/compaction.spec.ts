@@ -3,7 +3,7 @@ import { ByteWriter } from "../rows/byte-writer";
 import { readEvents } from "./event-log";
 import { decodeEventRow, encodeEvent, eventRow } from "../rows/event-row";
 import { range } from "../ranges/range";
-import { MvccFixture, shown } from "../../testing/mvcc-fixture";
+import { MvccFixture, formatKeyValues } from "../../testing/mvcc-fixture";
 import { deleteRequest, putRequest, rangeRequest, revision } from "../../testing/requests";
 import { VALUE_LAYOUT } from "../rows/value-layout";
 
@@ -49,7 +49,7 @@ function compact(
 }
 
 function at(store: MvccFixture, main: number): string[] {
-  return shown(range(store, rangeRequest(zero, zero, { revision: revision(main) }), store.revision).kvs);
+  return formatKeyValues(range(store, rangeRequest(zero, zero, { revision: revision(main) }), store.revision).kvs);
 }
 
 /** Writes the events in format 1. */

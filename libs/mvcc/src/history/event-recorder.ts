@@ -4,16 +4,16 @@ import {
   encodeDelete,
   encodeEvent,
   eventRowKey,
-  HEAD_BYTES_MAX,
+  EVENT_ROW_HEADER_BYTES_MAX,
   eventRowHeaderBytes,
-  writeHead,
+  writeEventRowHeader,
 } from "../rows/event-row";
 import type { Event, Revision, ValueLocation } from "../model/types";
-import type { SimpleRevisions } from "./simple-revisions";
+import type { RepeatedChangeTracker } from "./simple-revisions";
 
 const RETAINED_BUFFER_BYTES_MAX = 4 << 20;
 /** Space that is reserved before the first event, for the header of its row. */
-const HEADER_PADDING = new Uint8Array(HEAD_BYTES_MAX);
+const HEADER_PADDING = new Uint8Array(EVENT_ROW_HEADER_BYTES_MAX);
 
 /** The size at which members begin a new event row. Readers always decode whole rows, so these must not become too large. */
 export const EVENT_ROW_BYTES = 64 * 1024;
@@ -56,7 +56,7 @@ export class EventRecorder {
   constructor(
     options: EventRecorderOptions,
     /** Is notified of each event. */
-    private readonly simpleRevisions?: SimpleRevisions,
+    private readonly repeatedChanges?: RepeatedChangeTracker,
   ) {
     this.#rowBytesMax = options.rowBytesMax;
     this.#reset();
@@ -64,7 +64,7 @@ export class EventRecorder {
 
   /** The number of bytes encoded so far. It can be passed to `encoded` as a position. */
   get length(): number {
-    return this.#writer.length - HEAD_BYTES_MAX;
+    return this.#writer.length - EVENT_ROW_HEADER_BYTES_MAX;
   }
 
   append(event: Event, value = NO_VALUE): void {
@@ -72,7 +72,7 @@ export class EventRecorder {
     encodeEvent(this.#writer, event);
     this.#assignToRow(start, event, value);
     this.dropValue(event.main, value.droppedSub);
-    this.simpleRevisions?.recorded(event, event.kind === "put" ? event.kv : undefined);
+    this.repeatedChanges?.record(event, event.kind === "put" ? event.kv : undefined);
   }
 
   /** The same as `append` with a delete, without an object for the event and its key-value. */
@@ -80,7 +80,7 @@ export class EventRecorder {
     const start = this.#writer.length;
     encodeDelete(this.#writer, key, event);
     this.#assignToRow(start, event, NO_VALUE);
-    this.simpleRevisions?.recorded(event, undefined);
+    this.repeatedChanges?.record(event, undefined);
   }
 
   /** Makes the row of `droppedSub` an ordinary one, because its version ended within `main` and was never visible. */
@@ -114,7 +114,7 @@ export class EventRecorder {
 
   /** The encoded events from position `from` on. The bytes don't depend on how events are divided into rows. */
   encoded(from: number): Uint8Array {
-    return this.#writer.view(HEAD_BYTES_MAX + from, this.#writer.length);
+    return this.#writer.view(EVENT_ROW_HEADER_BYTES_MAX + from, this.#writer.length);
   }
 
   /**
@@ -134,7 +134,7 @@ export class EventRecorder {
         offset - eventRowHeaderBytes(link),
         rows[index + 1]?.offset ?? this.#writer.length,
       );
-      writeHead(value, holdsValue, link);
+      writeEventRowHeader(value, holdsValue, link);
       batch.put("event", key, value);
       bytes += key.length + value.length;
     }

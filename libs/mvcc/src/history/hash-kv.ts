@@ -2,7 +2,7 @@ import { compareBytes, EMPTY_BYTES, utf8, writeUint64 } from "@quorate/base";
 import { ByteWriter } from "../rows/byte-writer";
 import { firstEventRow } from "./event-log";
 import { decodeEventRow } from "../rows/event-row";
-import { LateValuesCrc } from "./late-values-crc";
+import { DeferredValuesCrc } from "./late-values-crc";
 import { modRevisionOfHistoryKey, prefixOfHistoryKey, userKeyOfPrefix } from "../rows/history-row";
 import { modRevisionOfLatest } from "../rows/latest-row";
 import { writeAfterValue, writeBeforeValue, writeTombstone } from "../rows/stored-key-value";
@@ -11,10 +11,10 @@ import { UnreadValue } from "../model/unread-value";
 import type { Event, Revision, StoredVersion } from "../model/types";
 import { VersionRows, type VersionRow } from "../rows/version-rows";
 import type { ReadView, Row, RowIterator } from "../model/view";
-import { isSeparate } from "../migrations/separate-values";
+import { hasSeparateValue } from "../migrations/separate-values";
 
 /** A hash over many rows that is computed in steps, so that other work on the thread doesn't wait long. Must be closed. */
-export interface HashRun extends Disposable {
+export interface IncrementalHash extends Disposable {
   /**
    * Continues for about the time that `work` rows of ordinary size take.
    *
@@ -52,13 +52,13 @@ function workToRead(bytes: number): number {
  *
  * All iterators are opened in the constructor, so later writes don't show.
  */
-export class KeyValueHash implements HashRun {
+export class KeyValueHash implements IncrementalHash {
   readonly #upTo: Revision;
   readonly #compactRevision: Revision;
   readonly #latest: RowIterator;
   readonly #history: VersionRows;
   readonly #eventRows: RowIterator;
-  readonly #crc: LateValuesCrc;
+  readonly #crc: DeferredValuesCrc;
   #latestRow: Row | undefined;
   #historyRow: VersionRow | undefined;
   /** The events of the current row. */
@@ -81,7 +81,7 @@ export class KeyValueHash implements HashRun {
     this.#eventRows = view.scan("event", firstEventRow(view, (compactRevision + 1) as Revision), undefined, {
       expect: Infinity,
     });
-    this.#crc = new LateValuesCrc(view, deferredValuesMax);
+    this.#crc = new DeferredValuesCrc(view, deferredValuesMax);
     this.#crc.add(utf8("key"));
     this.#latestRow = this.#latest.next();
     this.#historyRow = this.#history.next();
@@ -111,7 +111,7 @@ export class KeyValueHash implements HashRun {
    */
   #advance(): number {
     if ((this.#latestRow || this.#historyRow) && !this.#crc.isFull) return this.#hashRetainedVersion();
-    return this.#crc.isBehind ? 1 + workToRead(this.#crc.catchUp()) : this.#hashEvent();
+    return this.#crc.hasPendingChunks ? 1 + workToRead(this.#crc.catchUp()) : this.#hashEvent();
   }
 
   /** Reads the next row of `latest` or `history`, by key. At most one version of each key was readable. */
@@ -122,7 +122,7 @@ export class KeyValueHash implements HashRun {
     const revision = Math.min(this.#compactRevision, this.#upTo);
     if (latest !== undefined && (pastKey === undefined || compareBytes(latest.key, pastKey) < 0)) {
       // If the value is separate, the version is hashed with its row of `history`.
-      const isRetained = !isSeparate(latest.value) && modRevisionOfLatest(latest.value) <= revision;
+      const isRetained = !hasSeparateValue(latest.value) && modRevisionOfLatest(latest.value) <= revision;
       if (isRetained) this.#add(decodeLatestVersion(latest.key, latest.value), 0);
       this.#latestRow = this.#latest.next();
       return rowWork(latest);
@@ -164,7 +164,7 @@ export class KeyValueHash implements HashRun {
     writeBeforeValue(this.#writer, version);
     if (value instanceof UnreadValue) {
       this.#flushBuffer();
-      this.#crc.addLate(value);
+      this.#crc.addDeferred(value);
     } else this.#writer.raw(value);
     writeAfterValue(this.#writer, version);
     this.#flushIfFull();

@@ -24,7 +24,7 @@ interface Chunk {
 const CHUNKS_MAX = 65_536;
 
 /** Computes the CRC-32C of a stream whose large values are in rows of `event`, and are read later. It doesn't see later writes. It must be disposed. */
-export class LateValuesCrc implements Disposable {
+export class DeferredValuesCrc implements Disposable {
   readonly #events: RowIterator;
   /** The CRC of the stream up to the first chunk that isn't combined yet. */
   #combinedCrc = 0;
@@ -47,12 +47,12 @@ export class LateValuesCrc implements Disposable {
     return this.#chunks.length >= this.chunksMax;
   }
 
-  get isBehind(): boolean {
+  get hasPendingChunks(): boolean {
     return this.#chunks.length > 0;
   }
 
   get crc(): number {
-    invariant(!this.isBehind, "a hash has all its values");
+    invariant(!this.hasPendingChunks, "a hash has all its values");
     return joinCrc32c(this.#combinedCrc, this.#endCrc, this.#endBytes);
   }
 
@@ -61,7 +61,7 @@ export class LateValuesCrc implements Disposable {
     this.#endBytes += bytes.length;
   }
 
-  addLate({ column, rowKey, length }: UnreadValue): void {
+  addDeferred({ column, rowKey, length }: UnreadValue): void {
     invariant(column === "event", "only values in events are read late");
     const main = mainOfEventRowKey(rowKey);
     const sub = subOfEventRowKey(rowKey);

@@ -9,16 +9,16 @@ import { NO_LEASE, type Event, type KeyRange } from "../model/types";
 import { compactEvents, NO_COMPACTION } from "./compaction";
 import { readEvents } from "./event-log";
 import { readRangeEvents, type RangeEventsLimits } from "./range-events";
-import { SimpleRevisions } from "./simple-revisions";
+import { RepeatedChangeTracker } from "./simple-revisions";
 
 const INLINE_BYTES_MAX = 1;
 
 class Store extends MvccFixture {
-  simpleRevisions = new SimpleRevisions(this.revision);
+  repeatedChanges = new RepeatedChangeTracker(this.revision);
 
   apply(...commands: Write[]): void {
     for (const event of this.write(...commands))
-      this.simpleRevisions.recorded(event, event.kind === "put" ? event.kv : undefined);
+      this.repeatedChanges.record(event, event.kind === "put" ? event.kv : undefined);
   }
 
   compact(at: number): void {
@@ -33,7 +33,7 @@ class Store extends MvccFixture {
   read(ranges: readonly KeyRange[], main: number, sub = 0, limits?: RangeEventsLimits) {
     const from = { main: revision(main), sub };
     const read = [...readRangeEvents(this, from, ranges, () => undefined, limits)];
-    const events = read.flatMap(({ event, isWanted }) => (isWanted ? [event] : []));
+    const events = read.flatMap(({ event, isInRanges: isWanted }) => (isWanted ? [event] : []));
     return { events, skipped: read.length - events.length };
   }
 }
@@ -109,7 +109,7 @@ describe("readRangeEvents", () => {
           separateLargeValues(store, batch, INLINE_BYTES_MAX);
           batch.write({ sync: false });
         } else if (compactAt !== null) store.compact(Math.min(compactAt, store.revision));
-        if (restarts) store.simpleRevisions = new SimpleRevisions(store.revision);
+        if (restarts) store.repeatedChanges = new RepeatedChangeTracker(store.revision);
         for (const { ranges, main, sub, ...limits } of reads) {
           const from = Math.max(main, store.compactRevision);
           const all = [...readEvents(store, revision(from), sub)];
@@ -184,7 +184,7 @@ describe("readRangeEvents", () => {
 
   it("scans the revisions from before a restart once", () => {
     const store = namespaces();
-    store.simpleRevisions = new SimpleRevisions(store.revision);
+    store.repeatedChanges = new RepeatedChangeTracker(store.revision);
     expect([1, 2].map(() => store.read(NAMESPACE, 2).skipped)).toEqual([990, 68]);
   });
 });
@@ -195,18 +195,18 @@ describe("SimpleRevisions", () => {
     const store = new Store();
     for (let main = 2; main <= 9; main += 1)
       store.apply((session) => ["a", main === 5 ? "a" : "b"].map((key) => session.put(putRequest(key))));
-    const simple = new SimpleRevisions(store.revision);
+    const simple = new RepeatedChangeTracker(store.revision);
     const read = (main: number, sub: number, count: number): number => {
       const events = simple.examine(readEvents(store, revision(main), sub), revision(main), sub);
       events.take(count).toArray();
-      return simple.from;
+      return simple.repeatFreeFrom;
     };
     return { store, read };
   }
 
   it("begins after the last revision that changed a key twice", () => {
     const { store, read } = restarted();
-    expect([store.simpleRevisions.from, read(2, 0, 100)]).toEqual([6, 6]);
+    expect([store.repeatedChanges.repeatFreeFrom, read(2, 0, 100)]).toEqual([6, 6]);
   });
 
   it("learns from reads that continue each other, and nothing about what they leave out", () => {

@@ -15,22 +15,22 @@ import {
   historyAfterPrefix,
   historyRowBytes,
   historyPrefix,
-  isReferringHistory,
+  historyHasValueReference,
   modRevisionOfHistoryKey,
   prefixOfHistoryKey,
   readSupersedingRevision,
   userKeyOfPrefix,
 } from "../rows/history-row";
-import { isReferring, modRevisionOfLatest, readValueReference } from "../rows/latest-row";
+import { hasValueReference, modRevisionOfLatest, readValueReference } from "../rows/latest-row";
 import { decodeHistoryVersion, decodeLatestVersion, withValues } from "../rows/stored-version";
 import { readEvents } from "./event-log";
-import type { SimpleRevisions } from "./simple-revisions";
+import type { RepeatedChangeTracker } from "./simple-revisions";
 
 /** The store whose events are read. */
 export interface EventStore {
   readonly view: ReadView;
   readonly compactRevision: Revision;
-  readonly simpleRevisions: SimpleRevisions;
+  readonly repeatedChanges: RepeatedChangeTracker;
 }
 
 export interface RangeEventsLimits {
@@ -55,9 +55,9 @@ const ROW_BYTES = 1024;
 const READ_AHEAD = { events: 128, bytes: 64 * 1024 };
 
 /** An event that was read. Events of other keys are yielded too, because the caller must count the work for them. */
-export interface ReadEvent {
+export interface ScannedEvent {
   readonly event: Event;
-  readonly isWanted: boolean;
+  readonly isInRanges: boolean;
 }
 
 /**
@@ -67,23 +67,23 @@ export interface ReadEvent {
  * @param onWork Is called with the work that yields no event, counted in rows.
  */
 export function* readRangeEvents(
-  { view, compactRevision, simpleRevisions: repeatedChanges }: EventStore,
+  { view, compactRevision, repeatedChanges }: EventStore,
   from: Pick<Event, "main" | "sub">,
   ranges: readonly KeyRange[] | undefined,
   onWork: (rows: number) => void,
   { skippedEventsMin, rowsMax }: RangeEventsLimits = LIMITS,
-): Generator<ReadEvent, void, undefined> {
+): Generator<ScannedEvent, void, undefined> {
   const keys = ranges && toIntervals(ranges);
-  const classify = (event: Event): ReadEvent => ({
+  const classify = (event: Event): ScannedEvent => ({
     event,
-    isWanted: keys?.has(binaryString(event.kv.key)) ?? true,
+    isInRanges: keys?.has(binaryString(event.kv.key)) ?? true,
   });
   let mayTryVersions = ranges !== undefined;
   let skipped = 0;
   let reconstructed: { readonly changes: readonly Change[]; readonly at: Event } | undefined;
   for (const event of repeatedChanges.examine(readEvents(view, from.main, from.sub), from.main, from.sub)) {
     // The versions that ended at the compact revision may be deleted already.
-    const areVersionsComplete = event.main > compactRevision && event.main >= repeatedChanges.from;
+    const areVersionsComplete = event.main > compactRevision && event.main >= repeatedChanges.repeatFreeFrom;
     if (mayTryVersions && skipped >= skippedEventsMin && areVersionsComplete) {
       mayTryVersions = false;
       const search = new RangeChanges(view, event.main, rowsMax);
@@ -93,7 +93,7 @@ export function* readRangeEvents(
       if (reconstructed !== undefined) break;
     }
     const scanned = classify(event);
-    skipped += scanned.isWanted ? -SKIPPED_PER_MATCH : 1;
+    skipped += scanned.isInRanges ? -SKIPPED_PER_MATCH : 1;
     yield scanned;
   }
   if (reconstructed === undefined) return;
@@ -179,7 +179,7 @@ class RangeChanges {
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       if (!this.#chargeRow(row)) return false;
       if (modRevisionOfLatest(row.value) < this.from) continue;
-      const sub = isReferring(row.value) ? readValueReference(row.value).sub : undefined;
+      const sub = hasValueReference(row.value) ? readValueReference(row.value).sub : undefined;
       this.#addPut(decodeLatestVersion(row.key, row.value), sub);
     }
     return true;
@@ -196,7 +196,7 @@ class RangeChanges {
         const mod = modRevisionOfHistoryKey(row.key);
         const version = decodeHistoryVersion(userKeyOfPrefix(prefix), mod, row.value);
         this.#addSuperseded(version, superseding);
-        const sub = isReferringHistory(row.value) ? readValueReference(row.value).sub : undefined;
+        const sub = historyHasValueReference(row.value) ? readValueReference(row.value).sub : undefined;
         if (mod >= this.from) this.#addPut(version, sub);
       } else olderRows += 1;
       if (olderRows < OLDER_ROWS_BEFORE_SEEK) continue;
@@ -226,7 +226,7 @@ class RangeChanges {
   }
 }
 
-function* toEvents(view: ReadView, changes: readonly Change[]): Generator<ReadEvent, void, undefined> {
+function* toEvents(view: ReadView, changes: readonly Change[]): Generator<ScannedEvent, void, undefined> {
   const puts = withValues(
     view,
     changes.flatMap(({ version }) => version ?? []),
@@ -240,7 +240,7 @@ function* toEvents(view: ReadView, changes: readonly Change[]): Generator<ReadEv
       supersededRevision: superseded?.modRevision ?? (0 as Revision),
       historyBytes: superseded === undefined ? 0 : historyRowBytes(key, superseded.value.length),
     };
-    yield { event, isWanted: true };
+    yield { event, isInRanges: true };
   }
 }
 

@@ -3,7 +3,7 @@ import { modRevisionOfHistoryKey, prefixOfHistoryKey, readSupersedingRevision, u
 import { modRevisionOfLatest } from "../rows/latest-row";
 import { decodeHistoryVersion, decodeLatestVersion } from "../rows/stored-version";
 import type { Event, KeyValue, Revision, StoredVersion } from "../model/types";
-import { isSeparate, decodeEndRow, isEndRowKey } from "../migrations/separate-values";
+import { hasSeparateValue, decodeEndRow, isEndRowKey } from "../migrations/separate-values";
 
 /*
  * Finds the readable data of a store, one row at a time. The versions that were readable at the compact revision are in `latest` and
@@ -24,7 +24,7 @@ export function retainedLatestVersion(
   row: Uint8Array,
   compactRevision: Revision,
 ): StoredVersion | undefined {
-  return !isSeparate(row) && modRevisionOfLatest(row) <= compactRevision ? decodeLatestVersion(key, row) : undefined;
+  return !hasSeparateValue(row) && modRevisionOfLatest(row) <= compactRevision ? decodeLatestVersion(key, row) : undefined;
 }
 
 /** Selects the versions in `history` that were readable at the compact revision. Rows must come in order, because an end row belongs to the version before it. */
@@ -66,7 +66,7 @@ export class RetainedHistoryFilter {
  * The put in an event row that holds the large value of a version at or before the compact revision. That version may be unreadable
  * by now: only `latest` and `history` tell.
  */
-export function valueBefore(
+export function retainedLargeValue(
   rowKey: Uint8Array,
   row: Uint8Array,
   compactRevision: Revision,

@@ -5,7 +5,7 @@ import type { Event, Revision } from "../model/types";
  *
  * This information is not stored. So revisions from before the process started count as repeat-free only after their events were read once.
  */
-export class SimpleRevisions {
+export class RepeatedChangeTracker {
   /** The revision after the last recorded one that changed a key twice. */
   #afterLastRepeat = 0;
   /** The revisions from here on were recorded, or were read and found to be repeat-free. */
@@ -19,7 +19,7 @@ export class SimpleRevisions {
   }
 
   /** The revision from which all revisions are known to be repeat-free. */
-  get from(): Revision {
+  get repeatFreeFrom(): Revision {
     return Math.max(this.#verifiedFrom, this.#afterLastRepeat) as Revision;
   }
 
@@ -28,7 +28,7 @@ export class SimpleRevisions {
    *
    * @param kv The key-value of a put; `undefined` for a delete.
    */
-  recorded(event: Omit<Event, "kind" | "kv">, kv: Event["kv"] | undefined): void {
+  record(event: Omit<Event, "kind" | "kv">, kv: Event["kv"] | undefined): void {
     if (!isFirstChange(event, kv)) this.#afterLastRepeat = event.main + 1;
   }
 

@@ -3,7 +3,7 @@ import { eventRowKey } from "../rows/event-row";
 import {
   historyRowBytes,
   historyKey,
-  isReferringHistory,
+  historyHasValueReference,
   modRevisionOfHistoryKey,
   readSupersedingRevision,
 } from "../rows/history-row";
@@ -113,7 +113,7 @@ function rowsFromHistory(key: Uint8Array, row: Uint8Array | undefined): Supersed
   if (row === undefined) return NO_ROWS;
   const readBytes = row.length;
   const bytes = key.length + row.length;
-  if (isReferringHistory(row)) {
+  if (historyHasValueReference(row)) {
     const { sub, rowBytes } = readValueReference(row);
     const eventKey = eventRowKey(modRevisionOfHistoryKey(key), sub);
     const rows = [["history", key] as const, ["event", eventKey] as const];

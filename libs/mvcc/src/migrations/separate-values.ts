@@ -9,7 +9,7 @@
  * Such rows arrive in data directories, in backups and in the snapshots of other members. A conversion on each of these paths would take
  * as much code as reading them. So they stay until their keys change and are compacted. No new value is stored like this.
  */
-import { type Allocator, OWN_MEMORY, readUint64, writeUint64 } from "@quorate/base";
+import { type Allocator, UNPOOLED_ALLOCATOR, readUint64, writeUint64 } from "@quorate/base";
 import type { Revision } from "../model/types";
 
 const HEADER_BYTES = 32;
@@ -21,7 +21,7 @@ const NUMBER_BYTES = 8;
 export const END_ROW_BYTES = NUMBER_BYTES;
 
 /** True if the value of this row of `latest` is in `history`. */
-export function isSeparate(latest: Uint8Array): boolean {
+export function hasSeparateValue(latest: Uint8Array): boolean {
   return latest[VERSION_OFFSET] === SEPARATE_VALUE_FLAG;
 }
 
@@ -39,8 +39,8 @@ export function toSeparateLatestRow(inline: Uint8Array): Uint8Array {
 }
 
 /** The key of the end row of the version at `rowKey`. */
-export function endRowKey(rowKey: Uint8Array, memory = OWN_MEMORY): Uint8Array {
-  const key = memory.take(rowKey.length + 1);
+export function endRowKey(rowKey: Uint8Array, memory = UNPOOLED_ALLOCATOR): Uint8Array {
+  const key = memory.allocate(rowKey.length + 1);
   key.set(rowKey);
   key[rowKey.length] = 0;
   return key;
@@ -51,8 +51,8 @@ export function isEndRowKey(rowKey: Uint8Array): boolean {
   return rowKey[rowKey.length - NUMBER_BYTES - 2] === 0x01;
 }
 
-export function encodeEnd(superseding: Revision, memory: Allocator): Uint8Array {
-  const row = memory.take(END_ROW_BYTES);
+export function encodeEndRow(superseding: Revision, memory: Allocator): Uint8Array {
+  const row = memory.allocate(END_ROW_BYTES);
   writeUint64(row, 0, superseding);
   return row;
 }

@@ -22,7 +22,7 @@ export interface ReadView<Column extends string = MvccColumn> {
   /** Counts the keys of a range faster than a scan. @returns `undefined` if the view can't; then the caller must scan. */
   countKeys?(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined;
   /** Is called after each page of a paginated list, so that the next page needn't count the remaining keys again. */
-  listed?(keys: ListedKeys): void;
+  recordPage?(keys: ListPage): void;
   readonly values?: CachedValues | undefined;
 }
 
@@ -38,11 +38,11 @@ export interface CachedValues {
    */
   find(version: ReferringVersion): Uint8Array | undefined;
   /** Passes values that were read from the engine, one for each version. The cache may keep them. */
-  offer(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): void;
+  admit(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): void;
 }
 
 /** The keys that one page of a paginated list has covered. */
-export interface ListedKeys {
+export interface ListPage {
   readonly revision: Revision;
   /** True if the page was read at the newest revision of the view. */
   readonly isCurrent: boolean;
@@ -122,11 +122,11 @@ export interface KeyCount {
   /** Where the uncounted rest begins. It may be the start of the range, if the keys that were read lay before that. */
   readonly next: Uint8Array | undefined;
   /** The part of the range with its last keys, if `lastKeys` requested it and it is known. */
-  readonly tail?: Tail | undefined;
+  readonly tail?: RangeTail | undefined;
 }
 
 /** The part of a range that has its last keys. */
-export interface Tail {
+export interface RangeTail {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
   readonly count: number;

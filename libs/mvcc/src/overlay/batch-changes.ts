@@ -2,8 +2,8 @@ import { assertNever, invariant } from "@quorate/base";
 import { historyRowBytes } from "../rows/history-row";
 import {
   encodeLatest,
-  encodeReferringLatest,
-  isReferring,
+  encodeLatestWithReference,
+  hasValueReference,
   modRevisionOfLatest,
   readValueReference,
   valueBytesOfLatest,
@@ -16,10 +16,10 @@ import { keyCountDelta, SortedRows, type ChangedLatestRow, type ChangedRow } fro
 import type { KeyValue, Revision, ValueLocation } from "../model/types";
 import { VALUE_LAYOUT } from "../rows/value-layout";
 import type { MvccColumn, WriteBatch } from "../model/view";
-import { ROWS } from "./batch-memory";
+import { BATCH_ARENA } from "./batch-memory";
 import type { LatestEntry } from "./latest-entry";
 import { SupersededRow } from "./superseded-row";
-import { isSeparate } from "../migrations/separate-values";
+import { hasSeparateValue } from "../migrations/separate-values";
 
 const INLINE_LOCATION: ValueLocation = { sub: 0, rowBytes: 0 };
 
@@ -48,7 +48,7 @@ export class BatchChanges {
   }
 
   /** True if `revision` is at or after the first revision that this batch created. */
-  reaches(revision: Revision): boolean {
+  affectsRevision(revision: Revision): boolean {
     return this.#firstMain !== undefined && revision >= this.#firstMain;
   }
 
@@ -63,13 +63,13 @@ export class BatchChanges {
     this.#supersede(entry, main);
     const inlineBytesMax = version > 1 ? this.layout.updatedInlineBytesMax : this.layout.inlineBytesMax;
     if (value.length <= inlineBytesMax) {
-      const row = encodeLatest(create, main, version, lease, value, ROWS);
+      const row = encodeLatest(create, main, version, lease, value, BATCH_ARENA);
       this.#set(entry, row);
       return valueOfLatest(row);
     }
     const { supersededRevision, historyBytes, supersededValue } = entry;
     const rowBytes = valueRowBytes(kv, { main, sub, supersededRevision, historyBytes }, supersededValue);
-    this.#set(entry, encodeReferringLatest(kv, { valueBytes: value.length, rowBytes, sub }, ROWS), value);
+    this.#set(entry, encodeLatestWithReference(kv, { valueBytes: value.length, rowBytes, sub }, BATCH_ARENA), value);
     this.#largeValues.getOrInsert(main, [])[sub] = value;
     return value;
   }
@@ -80,15 +80,15 @@ export class BatchChanges {
   }
 
   /** Deletes a stored row that the batch hasn't touched. The deletion goes straight into the engine's batch, and no entry is kept in memory. */
-  deleteEarly(key: Uint8Array, row: Uint8Array, main: Revision, batch: WriteBatch): void {
+  deleteDirectly(key: Uint8Array, row: Uint8Array, main: Revision, batch: WriteBatch): void {
     batch.del("latest", key);
     this.#bulkDeleteGrowth += new SupersededRow(key, row, main, true).writeTo(batch) - key.length - row.length;
-    this.count(row);
+    this.addCost(row);
     this.#firstMain ??= main;
   }
 
   /** Gives the entry of a key that `deleteDirectly` has deleted the state that `delete` would have left. */
-  recallDeletion(entry: LatestEntry, main: Revision): void {
+  materializeDeletion(entry: LatestEntry, main: Revision): void {
     this.#supersede(entry, main, true);
     this.#set(entry, undefined);
     entry.isWritten = true;
@@ -103,7 +103,7 @@ export class BatchChanges {
     entry.supersededValue = undefined;
     if (entry.changedIn === main) {
       // A version that begins and ends within `main` is never visible, so it gets no row.
-      if (row !== undefined && isReferring(row)) entry.droppedSub = readValueReference(row).sub;
+      if (row !== undefined && hasValueReference(row)) entry.droppedSub = readValueReference(row).sub;
       return;
     }
     invariant(entry.changedIn < main, "revisions of a key only rise", { changedIn: entry.changedIn, main });
@@ -111,14 +111,14 @@ export class BatchChanges {
     entry.supersededRevision = row === undefined ? (0 as Revision) : modRevisionOfLatest(row);
     entry.supersededRow = row;
     if (row === undefined) return;
-    if (this.layout.linksValues && !isSeparate(row))
-      entry.supersededValue = isReferring(row) ? readValueReference(row) : INLINE_LOCATION;
+    if (this.layout.linksValues && !hasSeparateValue(row))
+      entry.supersededValue = hasValueReference(row) ? readValueReference(row) : INLINE_LOCATION;
     entry.historyBytes = historyRowBytes(entry.key, valueBytesOfLatest(row));
     this.#history.add(new SupersededRow(entry.key, row, main, isWritten));
   }
 
   #set(entry: LatestEntry, row: Uint8Array | undefined, largeValue?: Uint8Array): void {
-    this.count(entry.row);
+    this.addCost(entry.row);
     entry.row = row;
     entry.largeValue = largeValue;
     if (entry.changed) return;
@@ -142,7 +142,7 @@ export class BatchChanges {
   }
 
   /** Adds a row that was read or replaced to the cost of the batch. */
-  count(row: Uint8Array | undefined): void {
+  addCost(row: Uint8Array | undefined): void {
     this.cost.rows += 1;
     this.cost.bytes += row?.length ?? 0;
   }

@@ -10,7 +10,7 @@ import type { Revision } from "../model/types";
 import type { MvccColumn, ReadView, WriteBatch } from "../model/view";
 import type { BatchChanges } from "./batch-changes";
 import { LOOKUPS_MAX, type BatchEntries } from "./batch-entries";
-import { ROWS } from "./batch-memory";
+import { BATCH_ARENA } from "./batch-memory";
 import { LatestEntry } from "./latest-entry";
 
 /** A range delete scans this many rows first. Most ranges have fewer. */
@@ -22,13 +22,13 @@ const SCRATCH_USER_KEY = new ScratchMemory();
 export interface Deletion {
   readonly main: Revision;
   /** Is called for each key that has an entry, and must delete it. */
-  readonly entry: (entry: LatestEntry) => void;
+  readonly onEntry: (entry: LatestEntry) => void;
   /** Is called for each stored row that was deleted in bulk. Its changes are already in the batch. Key and row are valid until the next call. */
-  readonly stored: (key: Uint8Array, row: Uint8Array) => void;
+  readonly onBulkDeleted: (key: Uint8Array, row: Uint8Array) => void;
 }
 
 /** The options of bulk deletions, which write their rows straight into the engine's batch. */
-export interface EarlyWrites {
+export interface BulkDeleteOptions {
   readonly batch: WriteBatch;
   /** How many keys a batch deletes through entries before it deletes in bulk. */
   readonly afterKeys: number;
@@ -42,7 +42,7 @@ export interface BatchDeletionsDependencies {
   readonly entries: BatchEntries;
   readonly changes: BatchChanges;
   /** Enables bulk deletions. If it is `undefined`, each deleted key gets an entry. */
-  readonly early: EarlyWrites | undefined;
+  readonly bulkDelete: BulkDeleteOptions | undefined;
 }
 
 export class BatchDeletions {
@@ -67,14 +67,14 @@ export class BatchDeletions {
   #tryDeleteWithEntries(names: readonly string[], deletion: Deletion): boolean {
     if (names.length > this.#entryDeletionsLeft) return false;
     this.#deletedKeys += names.length;
-    const keys = names.map((name) => keyFromBinaryString(name, ROWS));
-    this.dependencies.entries.forEachEntry(keys, deletion.entry);
+    const keys = names.map((name) => keyFromBinaryString(name, BATCH_ARENA));
+    this.dependencies.entries.forEachEntry(keys, deletion.onEntry);
     return true;
   }
 
   /** How many more keys may be deleted through entries, before bulk deletion begins. */
   get #entryDeletionsLeft(): number {
-    const { early: bulkDelete } = this.dependencies;
+    const { bulkDelete } = this.dependencies;
     if (bulkDelete === undefined) return Number.POSITIVE_INFINITY;
     return Math.max(bulkDelete.afterKeys - this.#deletedKeys, 0);
   }
@@ -116,7 +116,7 @@ export class BatchDeletions {
     for (let row = rows.next(); row !== undefined; row = rows.next(), rowsLeft -= 1) {
       if (rowsLeft === 0) return row.key;
       this.#deletedKeys += 1;
-      deletion.entry(this.dependencies.entries.getOrCreateFromRow(row));
+      deletion.onEntry(this.dependencies.entries.getOrCreateFromRow(row));
     }
     return undefined;
   }
@@ -128,31 +128,31 @@ export class BatchDeletions {
    */
   #deleteInBulk(names: readonly string[], scanned: readonly Uint8Array[], deletion: Deletion): void {
     const { base, entries } = this.dependencies;
-    const first = keyFromBinaryString(names[0]!, ROWS);
-    const last = keyFromBinaryString(names.at(-1)!, ROWS);
+    const first = keyFromBinaryString(names[0]!, BATCH_ARENA);
+    const last = keyFromBinaryString(names.at(-1)!, BATCH_ARENA);
     const mayBeRemoved = entries.removed.overlaps(first, successorOf(last));
     const missing: Uint8Array[] = [];
     const entriesOrRows: (LatestEntry | Uint8Array | undefined)[] = [];
     for (let index = 0; index < names.length; index += 1) {
       const name = names[index]!;
-      const entry = mayBeRemoved ? entries.known(name, keyFromBinaryString(name, ROWS)) : entries.named(name);
+      const entry = mayBeRemoved ? entries.findTouched(name, keyFromBinaryString(name, BATCH_ARENA)) : entries.peek(name);
       const row = entry ?? scanned[index];
-      if (row === undefined) missing.push(keyFromBinaryString(name, ROWS));
+      if (row === undefined) missing.push(keyFromBinaryString(name, BATCH_ARENA));
       entriesOrRows.push(row);
     }
     const rows = missing.length === 0 ? [] : base.getMany("latest", missing);
     for (let index = 0, missingIndex = 0; index < names.length; index += 1) {
       const row = entriesOrRows[index] ?? rows[missingIndex++];
-      if (row instanceof LatestEntry) deletion.entry(row);
+      if (row instanceof LatestEntry) deletion.onEntry(row);
       else if (row !== undefined) this.#deleteStored(names[index]!, row, deletion);
     }
     this.#deletedKeys += names.length;
   }
 
-  #deleteStored(name: string, row: Uint8Array, { main, stored: onBulkDeleted }: Deletion): void {
-    const { entries, changes, early: bulkDelete } = this.dependencies;
+  #deleteStored(name: string, row: Uint8Array, { main, onBulkDeleted }: Deletion): void {
+    const { entries, changes, bulkDelete } = this.dependencies;
     const key = keyFromBinaryString(name, SCRATCH_USER_KEY);
-    changes.deleteEarly(key, row, main, bulkDelete!.batch);
+    changes.deleteDirectly(key, row, main, bulkDelete!.batch);
     entries.removed.add(name, liveKeyValueBytes(key, row));
     onBulkDeleted(key, row);
   }

@@ -1,17 +1,17 @@
 import { binaryString } from "@quorate/base";
-import { ExpectedEntries } from "./expected-entries";
+import { PrefetchedEntries } from "./expected-entries";
 import { keyFromBinaryString } from "../rows/named-rows";
 import { RemovedKeys } from "../changes/removed-keys";
 import type { Revision } from "../model/types";
 import type { ReadView, Row } from "../model/view";
 import type { BatchChanges } from "./batch-changes";
-import { ROWS } from "./batch-memory";
+import { BATCH_ARENA } from "./batch-memory";
 import { LatestEntry } from "./latest-entry";
 
 /** How many rows one engine call looks up. More would save little time and need more memory at once. */
 export const LOOKUPS_MAX = 1000;
 
-const NOTHING_PREFETCHED = new ExpectedEntries<LatestEntry>([], []);
+const NOTHING_PREFETCHED = new PrefetchedEntries<LatestEntry>([], []);
 
 /** The keys that one apply batch has read or changed. Each is loaded once, and with others if possible. */
 export class BatchEntries {
@@ -30,13 +30,13 @@ export class BatchEntries {
   }
 
   /** Returns the entry of a key, given as a binary string, if it has one. Keys in `removed` are not materialized. */
-  named(name: string): LatestEntry | undefined {
+  peek(name: string): LatestEntry | undefined {
     return this.#entries.get(name);
   }
 
   /** Loads the keys that the next commands look up, in about the same order. The keys are kept, not copied. */
   prefetch(keys: readonly Uint8Array[]): void {
-    this.#prefetched = new ExpectedEntries(keys, this.#loadAll(keys));
+    this.#prefetched = new PrefetchedEntries(keys, this.#loadAll(keys));
   }
 
   /** Calls `visit` for each of `keys`, in their order. The keys are kept, not copied. */
@@ -57,7 +57,7 @@ export class BatchEntries {
     const missing: LatestEntry[] = [];
     const entries = keys.map((key) => {
       const name = binaryString(key);
-      const existing = this.known(name, key);
+      const existing = this.findTouched(name, key);
       if (existing !== undefined) return existing;
       const entry = new LatestEntry(key, undefined);
       missing.push(entry);
@@ -69,7 +69,7 @@ export class BatchEntries {
       "latest",
       missing.map(({ key }) => key),
     );
-    for (const [index, entry] of missing.entries()) entry.loaded(this.#copyRow(rows[index]));
+    for (const [index, entry] of missing.entries()) entry.setStoredRow(this.#copyRow(rows[index]));
     return entries;
   }
 
@@ -78,7 +78,7 @@ export class BatchEntries {
     const prefetched = this.#prefetched.find(key);
     if (prefetched !== undefined) return prefetched;
     const name = binaryString(key);
-    const existing = this.known(name, key);
+    const existing = this.findTouched(name, key);
     if (existing !== undefined) return existing;
     const entry = new LatestEntry(key, this.#copyRow(this.base.get("latest", key)));
     this.#entries.set(name, entry);
@@ -86,7 +86,7 @@ export class BatchEntries {
   }
 
   /** Takes over a key that an earlier step has written, so that its second change within the revision supersedes the same version. */
-  continueWith({ key, row, changedIn, supersededRevision }: LatestEntry): void {
+  carryOver({ key, row, changedIn, supersededRevision }: LatestEntry): void {
     const entry = new LatestEntry(key, row);
     entry.changedIn = changedIn;
     entry.supersededRevision = supersededRevision;
@@ -94,10 +94,10 @@ export class BatchEntries {
   }
 
   /** Returns the entry of a key that the batch has touched. A key that was deleted in bulk gets its entry now. */
-  known(name: string, key: Uint8Array): LatestEntry | undefined {
+  findTouched(name: string, key: Uint8Array): LatestEntry | undefined {
     const existing = this.#entries.get(name);
     if (existing !== undefined) return existing;
-    const main = this.#removed.recall(key);
+    const main = this.#removed.markMaterialized(key);
     return main === undefined ? undefined : this.#materializeEntry(key, this.base.get("latest", key)!, main);
   }
 
@@ -105,18 +105,18 @@ export class BatchEntries {
   #materializeEntry(key: Uint8Array, row: Uint8Array, main: Revision): LatestEntry {
     const entry = new LatestEntry(key, this.#copyRow(row));
     this.#entries.set(binaryString(key), entry);
-    this.changes.recallDeletion(entry, main);
+    this.changes.materializeDeletion(entry, main);
     return entry;
   }
 
   /** Creates entries for all keys that were deleted in bulk, if the given range may contain any of them. */
-  recall(from: Uint8Array, to: Uint8Array | undefined): void {
+  materializeBulkDeletions(from: Uint8Array, to: Uint8Array | undefined): void {
     if (!this.#removed.overlaps(from, to)) return;
     const { spans } = this.#removed;
     this.#removed = new RemovedKeys();
     for (const { names, main } of spans) {
       for (let start = 0; start < names.length; start += LOOKUPS_MAX) {
-        const keys = names.slice(start, start + LOOKUPS_MAX).map((name) => keyFromBinaryString(name, ROWS));
+        const keys = names.slice(start, start + LOOKUPS_MAX).map((name) => keyFromBinaryString(name, BATCH_ARENA));
         const rows = this.base.getMany("latest", keys);
         for (const [index, key] of keys.entries()) this.#materializeEntry(key, rows[index]!, main);
       }
@@ -128,13 +128,13 @@ export class BatchEntries {
     const name = binaryString(key);
     const existing = this.#entries.get(name);
     if (existing !== undefined) return existing;
-    const entry = new LatestEntry(ROWS.copy(key), value);
+    const entry = new LatestEntry(BATCH_ARENA.copy(key), value);
     this.#entries.set(name, entry);
     return entry;
   }
 
   /** Copies the row: the engine reuses its memory at the next call. */
   #copyRow(row: Uint8Array | undefined): Uint8Array | undefined {
-    return row === undefined ? undefined : ROWS.copy(row);
+    return row === undefined ? undefined : BATCH_ARENA.copy(row);
   }
 }

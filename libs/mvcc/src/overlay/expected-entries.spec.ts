@@ -1,10 +1,10 @@
 import { utf8 } from "@quorate/base";
-import { ExpectedEntries } from "./expected-entries";
+import { PrefetchedEntries } from "./expected-entries";
 
 describe("ExpectedEntries", () => {
   const keys = Array.from({ length: 300 }, (_none, n) => utf8(`key ${n}`));
   const names = keys.map((_key, n) => `entry ${n}`);
-  const entries = (): ExpectedEntries<string> => new ExpectedEntries(keys, names);
+  const entries = (): PrefetchedEntries<string> => new PrefetchedEntries(keys, names);
 
   it("finds keys in their order, also after skipped ones", () => {
     const expected = entries();

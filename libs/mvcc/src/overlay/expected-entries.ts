@@ -2,7 +2,7 @@
 const SKIPPED_MAX = 128;
 
 /** The entries of prefetched keys. They are looked up in about the same order, and with the same key objects. So most lookups compare one pointer, and need neither a string nor a `Map`. */
-export class ExpectedEntries<Entry> {
+export class PrefetchedEntries<Entry> {
   #nextIndex = 0;
 
   /** @param entries One for each of `keys`. */

@@ -1,4 +1,4 @@
-import { isReferring, liveKeyValueBytes } from "../rows/latest-row";
+import { hasValueReference, liveKeyValueBytes } from "../rows/latest-row";
 import type { ChangedLatestRow } from "../changes/sorted-rows";
 import type { Revision, ValueLocation } from "../model/types";
 
@@ -28,7 +28,7 @@ export class LatestEntry implements ChangedLatestRow {
     readonly key: Uint8Array,
     row: Uint8Array | undefined,
   ) {
-    this.loaded(row);
+    this.setStoredRow(row);
   }
 
   /** True if the store has a row for the key, so that a delete must be written. */
@@ -38,11 +38,11 @@ export class LatestEntry implements ChangedLatestRow {
 
   /** True if the current version has a large value, which is stored in its event's row. */
   get holdsValue(): boolean {
-    return this.row !== undefined && isReferring(this.row);
+    return this.row !== undefined && hasValueReference(this.row);
   }
 
   /** Sets the row that the store has. Must be called before the first change. */
-  loaded(row: Uint8Array | undefined): void {
+  setStoredRow(row: Uint8Array | undefined): void {
     this.row = row;
     this.storedBytes = row === undefined ? 0 : this.key.length + row.length;
     this.liveBytesBefore = liveKeyValueBytes(this.key, row);

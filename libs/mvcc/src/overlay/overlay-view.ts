@@ -17,7 +17,7 @@ import type {
   KeyCount,
 } from "../model/view";
 import { BatchChanges } from "./batch-changes";
-import { BatchDeletions, type EarlyWrites } from "./batch-deletions";
+import { BatchDeletions, type BulkDeleteOptions } from "./batch-deletions";
 import { BatchEntries } from "./batch-entries";
 
 export class OverlayView implements ReadView {
@@ -31,14 +31,14 @@ export class OverlayView implements ReadView {
    */
   constructor(
     private readonly base: ReadView,
-    bulkDelete?: EarlyWrites,
+    bulkDelete?: BulkDeleteOptions,
     readonly cost: BatchCost = { rows: 0, bytes: 0 },
   ) {
     const changes = new BatchChanges(cost);
     const entries = new BatchEntries(base, changes);
     this.changes = changes;
     this.entries = entries;
-    this.deletions = new BatchDeletions({ base, overlay: this, entries, changes, early: bulkDelete });
+    this.deletions = new BatchDeletions({ base, overlay: this, entries, changes, bulkDelete });
   }
 
   /** The base view's cache of large values. It has no versions of this batch, so those are looked up. */
@@ -48,10 +48,10 @@ export class OverlayView implements ReadView {
       values && {
         find: (version) => {
           const value = values.find(version);
-          if (value !== undefined) this.changes.count(value);
+          if (value !== undefined) this.changes.addCost(value);
           return value;
         },
-        offer: () => undefined,
+        admit: () => undefined,
       }
     );
   }
@@ -66,13 +66,13 @@ export class OverlayView implements ReadView {
       column === "latest"
         ? this.entries.getOrLoad(key).row
         : (this.changes.rowWithValue(column, key) ?? this.base.get(column, key));
-    this.changes.count(row);
+    this.changes.addCost(row);
     return row;
   }
 
   getMany(column: MvccColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
     const rows = this.#getMany(column, keys);
-    for (const row of rows) this.changes.count(row);
+    for (const row of rows) this.changes.addCost(row);
     return rows;
   }
 
@@ -92,7 +92,7 @@ export class OverlayView implements ReadView {
     to: Uint8Array | undefined,
     options: ScanOptions = {},
   ): RowIterator {
-    if (column !== "latest") this.entries.recall(EMPTY_BYTES, undefined);
+    if (column !== "latest") this.entries.materializeBulkDeletions(EMPTY_BYTES, undefined);
     const changes = this.changes.changedRows(column);
     const removed = this.entries.removed.overlaps(from, to) ? this.entries.removed : undefined;
     const scan = { from, to, reverse: options.reverse === true, removed, cost: this.cost };
@@ -102,8 +102,8 @@ export class OverlayView implements ReadView {
   countKeys(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined {
     const { revision } = options;
     // The store doesn't know the revisions of this batch.
-    if (revision !== undefined && this.changes.reaches(revision)) return undefined;
-    this.entries.recall(from, to);
+    if (revision !== undefined && this.changes.affectsRevision(revision)) return undefined;
+    this.entries.materializeBulkDeletions(from, to);
     const stored = this.base.countKeys?.(from, to, options);
     this.cost.rows += stored?.read ?? 0;
     if (stored === undefined || revision !== undefined || !this.changes.hasChangeIn(from, to)) return stored;

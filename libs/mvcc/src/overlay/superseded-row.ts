@@ -4,8 +4,8 @@ import { modRevisionOfLatest } from "../rows/latest-row";
 import type { ChangedRow } from "../changes/sorted-rows";
 import type { Revision } from "../model/types";
 import type { WriteBatch } from "../model/view";
-import { ROWS } from "./batch-memory";
-import { isSeparate, endRowKey, encodeEnd } from "../migrations/separate-values";
+import { BATCH_ARENA } from "./batch-memory";
+import { hasSeparateValue, endRowKey, encodeEndRow } from "../migrations/separate-values";
 
 /** Scratch memory for the key and the row that are passed to the batch, which copies them at once. */
 const SCRATCH_KEY = new ScratchMemory();
@@ -22,11 +22,11 @@ export class SupersededRow implements ChangedRow {
   ) {}
 
   get key(): Uint8Array {
-    return this.#encodeKey(ROWS);
+    return this.#encodeKey(BATCH_ARENA);
   }
 
   get row(): Uint8Array {
-    return this.#encodeRow(ROWS);
+    return this.#encodeRow(BATCH_ARENA);
   }
 
   /**
@@ -43,12 +43,12 @@ export class SupersededRow implements ChangedRow {
 
   #encodeKey(memory: Allocator): Uint8Array {
     const key = historyKey(this.userKey, modRevisionOfLatest(this.latest), memory);
-    return isSeparate(this.latest) ? endRowKey(key, memory) : key;
+    return hasSeparateValue(this.latest) ? endRowKey(key, memory) : key;
   }
 
   #encodeRow(memory: Allocator): Uint8Array {
-    return isSeparate(this.latest)
-      ? encodeEnd(this.superseding, memory)
+    return hasSeparateValue(this.latest)
+      ? encodeEndRow(this.superseding, memory)
       : toHistoryRow(this.latest, this.superseding, memory);
   }
 }

@@ -1,8 +1,8 @@
 import { isSingleKey } from "../model/key-range";
 import { lastVersions } from "./last-keys";
 import { openStoredVersions } from "./open-versions";
-import { needsNoValues, passes, sizeInResponse } from "./range-rows";
-import { isLimitedFirst } from "./sorting";
+import { needsNoValues, matchesFilters, sizeInResponse } from "./range-rows";
+import { limitsBeforeSorting } from "./sorting";
 import type { RangeRequest, Revision } from "../model/types";
 import type { ReadView } from "../model/view";
 
@@ -38,7 +38,7 @@ export class ResponseBudget {
    *
    * @returns False if the budget is exceeded.
    */
-  takes(view: ReadView, request: RangeRequest, currentRevision: Revision): boolean {
+  tryCharge(view: ReadView, request: RangeRequest, currentRevision: Revision): boolean {
     if (this.bytesMax === Infinity || request.countOnly) return true;
     const bytes = this.#measureLastKeys(view, request, currentRevision) ?? this.#measureByScan(view, request, currentRevision);
     this.requestedBytes += bytes;
@@ -55,7 +55,7 @@ export class ResponseBudget {
   /** Measures a range by scanning it, and stops once the budget is exceeded. */
   #measureByScan(view: ReadView, request: RangeRequest, currentRevision: Revision): number {
     // One key beyond the limit is read, to tell whether there are more.
-    let versionsLeft = request.limit > 0 && isLimitedFirst(request) ? request.limit + 1 : Infinity;
+    let versionsLeft = request.limit > 0 && limitsBeforeSorting(request) ? request.limit + 1 : Infinity;
     const revision = request.revision > 0 ? request.revision : currentRevision;
     const versions = openStoredVersions(view, request, revision, currentRevision, versionsLeft);
     try {
@@ -66,7 +66,7 @@ export class ResponseBudget {
       for (let version = versions.next(); version !== undefined; version = versions.next()) {
         const size = sizeInResponse(version, needsNoValues(request));
         scannedBytes += size;
-        if (passes(request, version)) {
+        if (matchesFilters(request, version)) {
           matchedBytes += size;
           largest = Math.max(largest, size);
           versionsLeft -= 1;

@@ -3,7 +3,7 @@ import { isSpent, type RangeBudget } from "./range-budget";
 import { toResponseKeyValues, versionBytes, isFiltered } from "./range-rows";
 import { decodeLatestVersion } from "../rows/stored-version";
 import type { RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
-import type { ReadView, Row, Tail } from "../model/view";
+import type { ReadView, Row, RangeTail } from "../model/view";
 
 const FORWARD_SCAN_KEYS_MAX = 128;
 
@@ -54,7 +54,7 @@ export function lastVersions(
 }
 
 /** Yields the last rows, descending. */
-function* lastRows(view: ReadView, { from, to, count }: Tail, limit: number): Generator<Row> {
+function* lastRows(view: ReadView, { from, to, count }: RangeTail, limit: number): Generator<Row> {
   if (count === 0) return;
   // A few keys may lie among many tombstones. RocksDB skips those many times faster in a forward scan, and forward scans are cached.
   if (count <= FORWARD_SCAN_KEYS_MAX) {

@@ -20,7 +20,7 @@ export function openVersions(
   currentRevision: Revision,
   readsValues: boolean,
   budget?: RangeBudget,
-): Omit<Versions, "countRest"> {
+): Omit<Versions, "countRemaining"> {
   const versions = openStoredVersions(view, keys, revision, currentRevision, Infinity, budget);
   return readsValues ? new VersionsWithValues(view, versions) : versions;
 }
@@ -69,7 +69,7 @@ class OneVersion implements Versions {
     return version;
   }
 
-  countRest(): KeyCount {
+  countRemaining(): KeyCount {
     const count = this.next() === undefined ? 0 : 1;
     return { count, read: count, next: undefined };
   }

@@ -4,7 +4,7 @@ import type { ReadView } from "../model/view";
 import { withoutValue, withValues } from "../rows/stored-version";
 
 /** The most bytes that a key-value takes in a response, besides its key and value. It decides whether a command runs, so it must not change. */
-export const KEY_VALUE_BYTES = 64;
+export const KEY_VALUE_OVERHEAD_BYTES = 64;
 
 export function isFiltered(request: RangeRequest): boolean {
   return (
@@ -16,7 +16,7 @@ export function isFiltered(request: RangeRequest): boolean {
 }
 
 /** True if the key-value passes the filters of the request. */
-export function passes(request: RangeRequest, kv: Omit<KeyValue, "value">): boolean {
+export function matchesFilters(request: RangeRequest, kv: Omit<KeyValue, "value">): boolean {
   if (request.maxModRevision !== 0 && kv.modRevision > request.maxModRevision) return false;
   if (request.minModRevision !== 0 && kv.modRevision < request.minModRevision) return false;
   if (request.maxCreateRevision !== 0 && kv.createRevision > request.maxCreateRevision) return false;
@@ -30,7 +30,7 @@ export function versionBytes(version: StoredVersion): number {
 
 /** The most bytes of a key-value in a response. */
 export function sizeInResponse(version: StoredVersion, keysOnly: boolean): number {
-  return keyLengthOf(version) + (keysOnly ? 0 : valueLengthOf(version)) + KEY_VALUE_BYTES;
+  return keyLengthOf(version) + (keysOnly ? 0 : valueLengthOf(version)) + KEY_VALUE_OVERHEAD_BYTES;
 }
 
 /** True if the request doesn't need values. */

@@ -1,7 +1,7 @@
 import { decodeUtf8 } from "@quorate/base";
 import { range, rangeSlice } from "./range";
 import type { RangeBudget } from "./range-budget";
-import { MvccFixture, shown } from "../../testing/mvcc-fixture";
+import { MvccFixture, formatKeyValues } from "../../testing/mvcc-fixture";
 import { lease, putRequest, rangeRequest, revision } from "../../testing/requests";
 import type { RangeRequest, RangeResponse } from "../model/types";
 
@@ -104,9 +104,9 @@ describe("range", () => {
 
   it("looks up a single key", () => {
     const store = letters();
-    expect(shown(range(store, rangeRequest("c"), store.revision).kvs)).toEqual(["c=2"]);
+    expect(formatKeyValues(range(store, rangeRequest("c"), store.revision).kvs)).toEqual(["c=2"]);
     expect(
-      shown(range(store, rangeRequest("c", undefined, { revision: revision(5) }), store.revision).kvs),
+      formatKeyValues(range(store, rangeRequest("c", undefined, { revision: revision(5) }), store.revision).kvs),
     ).toEqual(["c=-"]);
     expect(range(store, rangeRequest("x", undefined, { countOnly: true }), store.revision).count).toBe(0);
   });

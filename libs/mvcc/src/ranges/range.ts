@@ -3,9 +3,9 @@ import { isEmptyRange, isSingleKey, upperBound } from "../model/key-range";
 import { lastKeys } from "./last-keys";
 import { openStoredVersions } from "./open-versions";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { toResponseKeyValues, versionBytes, needsNoValues, isFiltered, passes } from "./range-rows";
+import { toResponseKeyValues, versionBytes, needsNoValues, isFiltered, matchesFilters } from "./range-rows";
 import { SortedRange, type SortedRangeResult } from "./sorted-range";
-import { isLimitedFirst, sortComparator } from "./sorting";
+import { limitsBeforeSorting, sortComparator } from "./sorting";
 import type { RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
 import { detachedCopy, withoutValue, withValues } from "../rows/stored-version";
 import type { Versions } from "./versions";
@@ -27,7 +27,7 @@ export function range(
   currentRevision: Revision,
   counting = true,
 ): RangeResponse {
-  if (isLimitedFirst(request) || isLookup(request)) {
+  if (limitsBeforeSorting(request) || isLookup(request)) {
     return readRangeInKeyOrder(view, request, currentRevision, { counting, budget: undefined }).response;
   }
   const budget: RangeBudget = { bytes: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
@@ -61,7 +61,7 @@ export function rangeSlice(
   if (isSpent(budget)) {
     return { response: { revision: currentRevision, kvs: [], more: false, count: 0 }, next: request.key };
   }
-  if (isLimitedFirst(request) || isLookup(request)) {
+  if (limitsBeforeSorting(request) || isLookup(request)) {
     const slice = readRangeInKeyOrder(view, request, currentRevision, { counting: true, budget });
     const isUnsortedPart = slice.next !== undefined && !request.countOnly && sortComparator(request) !== undefined;
     return isUnsortedPart ? undefined : slice;
@@ -113,11 +113,11 @@ function readRangeInKeyOrder(view: ReadView, request: RangeRequest, currentRevis
       const { count, next } = countRemaining(versions, options.budget);
       return { response: { revision: currentRevision, kvs: [], more: false, count }, next };
     }
-    const { found: matches, read, page, next } = collect(versions, request, options.budget);
+    const { matches, read, page, next } = collect(versions, request, options.budget);
     const more = limit > 0 && matches.length > limit;
     const isList = options.counting && limit > 0 && (more || next !== undefined);
     if (isList && page !== undefined && (revision < currentRevision || limit >= PAGE_KEYS_MIN))
-      view.listed?.({ revision, isCurrent: revision === currentRevision, from: request.key, to: upperBound(request), ...page });
+      view.recordPage?.({ revision, isCurrent: revision === currentRevision, from: request.key, to: upperBound(request), ...page });
     const remainder = more && options.counting ? countRemaining(versions, options.budget) : { count: 0, next };
     const kvs = toResponseKeyValues(view, request, sortAndLimit(view, request, matches));
     const response = { revision: currentRevision, kvs, more, count: options.counting ? read + remainder.count : 0 };
@@ -129,7 +129,7 @@ function readRangeInKeyOrder(view: ReadView, request: RangeRequest, currentRevis
 
 interface CollectedVersions {
   /** The versions that pass the filters. One beyond the limit shows that there are more. */
-  readonly found: StoredVersion[];
+  readonly matches: StoredVersion[];
   /** The number of all versions that were read. */
   readonly read: number;
   /** Where the next page or part begins, and the number of keys before that. */
@@ -147,16 +147,16 @@ function collect(versions: Versions, request: RangeRequest, budget: RangeBudget 
   const limit = request.limit > 0 ? request.limit : Infinity;
   let page: CollectedVersions["page"];
   for (let read = 0; ;) {
-    if (matches.length > limit) return { found: matches, read, page, next: undefined };
+    if (matches.length > limit) return { matches, read, page, next: undefined };
     const isBudgetSpent = budget !== undefined && read > 0 && isSpent(budget);
     const version = isBudgetSpent ? undefined : versions.next();
     if (version === undefined) {
-      const next = isBudgetSpent || versions.isCut === true ? versions.nextKey : undefined;
-      return { found: matches, read, page: page ?? (next && { count: read, next }), next };
+      const next = isBudgetSpent || versions.isTruncated === true ? versions.nextKey : undefined;
+      return { matches, read, page: page ?? (next && { count: read, next }), next };
     }
     read += 1;
     if (budget !== undefined) budget.rows -= 1;
-    if (filtered && !passes(request, version)) continue;
+    if (filtered && !matchesFilters(request, version)) continue;
     const retained = dropsValues ? withoutValue(version) : version;
     matches.push(filtered ? detachedCopy(retained) : retained);
     if (matches.length === limit && !isSingleKey(request)) page = { count: read, next: versions.nextKey };
@@ -174,8 +174,8 @@ function sortAndLimit(view: ReadView, request: RangeRequest, matches: StoredVers
 }
 
 function countRemaining(versions: Versions, budget: RangeBudget | undefined): KeyCount {
-  if (budget === undefined) return versions.countRest();
-  const counted = versions.countRest(Math.max(1, budget.rows));
+  if (budget === undefined) return versions.countRemaining();
+  const counted = versions.countRemaining(Math.max(1, budget.rows));
   budget.rows -= counted.read;
   return counted;
 }

@@ -3,7 +3,7 @@ import * as fc from "fast-check";
 import { CountedView } from "../counts/counted-view";
 import { rangeSlice } from "./range";
 import { SortedRange } from "./sorted-range";
-import { MvccFixture, shown } from "../../testing/mvcc-fixture";
+import { MvccFixture, formatKeyValues } from "../../testing/mvcc-fixture";
 import { NaiveStore } from "../../testing/naive-store";
 import { deleteRequest, putRequest, rangeRequest, revision } from "../../testing/requests";
 import type { RangeRequest } from "../model/types";
@@ -28,7 +28,7 @@ describe("SortedRange", () => {
     store.write((session) => session.deleteRange(deleteRequest("k2")));
     const result = sorted.step({ bytes: Infinity, rows: Infinity });
     if (result === undefined || "error" in result) throw new Error("there is no answer");
-    expect(shown(result.response.kvs)).toEqual(["k2=c", "k1=b"]);
+    expect(formatKeyValues(result.response.kvs)).toEqual(["k2=c", "k1=b"]);
     expect(result.response).toMatchObject({ revision: 4, more: true, count: 3 });
   });
 
@@ -107,7 +107,7 @@ describe("SortedRange", () => {
           const naive = new NaiveStore();
           const write = ({ key: name, value }: (typeof before)[number]): void => {
             const session = store.run([(target) => target.put({ ...putRequest("", value), key: name })]);
-            view.changed(session.changedRows);
+            view.applyChanges(session.changedRows);
             store.commit(session);
             naive.execute({ kind: "put", request: { ...putRequest("", value), key: name } });
           };

@@ -2,8 +2,8 @@ import { invariant } from "@quorate/base";
 import type { MvccError, RangeTooLargeError } from "../model/errors";
 import { openVersions } from "./open-versions";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { toResponseKeyValues, needsNoValues, passes, sizeInResponse } from "./range-rows";
-import { isLimitedFirst, sortComparator, type Comparator } from "./sorting";
+import { toResponseKeyValues, needsNoValues, matchesFilters, sizeInResponse } from "./range-rows";
+import { limitsBeforeSorting, sortComparator, type Comparator } from "./sorting";
 import type { KeyValue, RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
 import { detachedCopy, withoutValue } from "../rows/stored-version";
@@ -99,9 +99,9 @@ export class SortedRange implements Disposable {
         isFirst = false;
         this.#budget.rows -= 1;
         this.#budget.bytes -= sizeInResponse(version, !readsValues);
-        selection.offer(version);
+        selection.add(version);
       }
-      return versions.isCut === true ? versions.nextKey : undefined;
+      return versions.isTruncated === true ? versions.nextKey : undefined;
     } finally {
       versions.close();
     }
@@ -125,7 +125,7 @@ class TopVersions {
     const compare = sortComparator(request);
     invariant(compare !== undefined, "a range in key order is not sorted");
     this.#compare = compare;
-    this.#limitsBeforeSorting = isLimitedFirst(request);
+    this.#limitsBeforeSorting = limitsBeforeSorting(request);
   }
 
   get hasMore(): boolean {
@@ -133,11 +133,11 @@ class TopVersions {
   }
 
   /** Adds a version. Versions must come in key order. */
-  offer(version: StoredVersion): void {
+  add(version: StoredVersion): void {
     const { request } = this;
     const { limit } = request;
     this.count += 1;
-    if (!passes(request, version)) return;
+    if (!matchesFilters(request, version)) return;
     this.#matchCount += 1;
     if (limit > 0 && this.#limitsBeforeSorting && this.#matchCount > limit + 1) return;
     // A version that equals the cutoff is later in key order, so it is beyond the limit too.

@@ -20,8 +20,8 @@
 import { compareBytes, equalBytes } from "@quorate/base";
 import { isSingleKey, rangeContains } from "../model/key-range";
 import { openStoredVersions } from "./open-versions";
-import { versionBytes, isFiltered, passes } from "./range-rows";
-import { isLimitedFirst, sortComparator, type Comparator } from "./sorting";
+import { versionBytes, isFiltered, matchesFilters } from "./range-rows";
+import { limitsBeforeSorting, sortComparator, type Comparator } from "./sorting";
 import { detachedCopy, withoutValue, withValues } from "../rows/stored-version";
 import type {
   KeyValue,
@@ -64,7 +64,7 @@ export function unreadResponse(request: RangeRequest, currentRevision: Revision)
 }
 
 /** Reads ranges of any size in chunks, with little memory. No scan stays open between two chunks. */
-export class UnreadRanges {
+export class UnreadRangeReader {
   constructor(
     private readonly store: CurrentStore,
     private readonly limits: UnreadRangeLimits,
@@ -125,7 +125,7 @@ export class UnreadRanges {
     let firstDropped: KeyValue | undefined;
     const { sortedBytes: bytesMax } = this.limits;
     const selectedMax = request.limit > 0 ? request.limit + 1 : Infinity;
-    const candidatesMax = isLimitedFirst(request) ? selectedMax : Infinity;
+    const candidatesMax = limitsBeforeSorting(request) ? selectedMax : Infinity;
     const toComparable = (chunk: readonly StoredVersion[]): KeyValue[] =>
       request.sortTarget === "value" ? withValues(this.store().view, chunk) : chunk.map(withoutValue);
     for (const chunk of takeUpTo(candidatesMax, this.#matchingVersions(range), toComparable)) {
@@ -148,7 +148,7 @@ export class UnreadRanges {
   }
 
   *#matchingVersions(range: UnreadRange): Chunks<StoredVersion> {
-    for (const chunk of this.#visibleVersions(range)) yield chunk.filter((version) => passes(range.request, version));
+    for (const chunk of this.#visibleVersions(range)) yield chunk.filter((version) => matchesFilters(range.request, version));
   }
 
   /** All versions in key order: those of the revision, with the changes of the earlier operations on top. */
@@ -217,7 +217,7 @@ export class UnreadRanges {
       const { view, revision } = this.store();
       const versions = openStoredVersions(view, { ...request, key }, request.revision, revision);
       try {
-        const counted = versions.countRest(COUNT_STEP_ROWS);
+        const counted = versions.countRemaining(COUNT_STEP_ROWS);
         count += counted.count;
         key = counted.next;
       } finally {

@@ -10,7 +10,7 @@ const READ_AHEAD_VERSIONS = 128;
 const READ_AHEAD_BYTES = 256 * 1024;
 
 /** Adds large values to versions, and reads many of them with one lookup. */
-export class VersionsWithValues implements Omit<Versions, "countRest"> {
+export class VersionsWithValues implements Omit<Versions, "countRemaining"> {
   #buffered: readonly KeyValue[] = [];
   /** Index of the next version in `#buffered`. */
   #index = 0;
@@ -36,8 +36,8 @@ export class VersionsWithValues implements Omit<Versions, "countRest"> {
       : successorOf(this.#buffered[this.#index - 1]!.key);
   }
 
-  get isCut(): boolean {
-    return this.versions.isCut === true;
+  get isTruncated(): boolean {
+    return this.versions.isTruncated === true;
   }
 
   close(): void {

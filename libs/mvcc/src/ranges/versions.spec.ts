@@ -1,6 +1,6 @@
 import { decodeUtf8 } from "@quorate/base";
 import { CurrentVersions, PastVersions, versionAt, type Versions } from "./versions";
-import { MvccFixture, shown } from "../../testing/mvcc-fixture";
+import { MvccFixture, formatKeyValues } from "../../testing/mvcc-fixture";
 import { bytes, deleteRequest, putRequest, revision } from "../../testing/requests";
 import { withValue } from "../rows/stored-version";
 import type { KeyValue } from "../model/types";
@@ -26,7 +26,7 @@ function withLongHistory(): MvccFixture {
 describe("PastVersions", () => {
   it("shows each key as it was, from either column", () => {
     const store = withLongHistory();
-    const at = (main: number): string[] => shown(drain(new PastVersions(store, everything, revision(main))));
+    const at = (main: number): string[] => formatKeyValues(drain(new PastVersions(store, everything, revision(main))));
     expect(at(1)).toEqual([]);
     expect(at(2)).toEqual(["a=only", "c=only"]);
     expect(at(3)).toEqual(["a=only", "b=v3", "c=only"]);
@@ -47,7 +47,7 @@ describe("PastVersions", () => {
   it("counts the versions not yet returned", () => {
     const versions = new PastVersions(withLongHistory(), everything, revision(50));
     expect(decodeUtf8(versions.next()!.key)).toBe("a");
-    expect(versions.countRest().count).toBe(2);
+    expect(versions.countRemaining().count).toBe(2);
     versions.close();
   });
 
@@ -74,7 +74,7 @@ describe("CurrentVersions", () => {
     store.scans = [];
     const versions = new CurrentVersions(store, everything, 1);
     expect(decodeUtf8(versions.next()!.key)).toBe("k100");
-    expect(versions.countRest().count).toBe(299);
+    expect(versions.countRemaining().count).toBe(299);
     versions.close();
     expect(store.scans.map((scan) => scan.keysOnly)).toEqual([false, true]);
     expect(store.scans[0]!.rows).toBeLessThan(100);
@@ -86,7 +86,7 @@ describe("CurrentVersions", () => {
     store.scans = [];
     const versions = new CurrentVersions(store, everything);
     versions.next();
-    expect(versions.countRest().count).toBe(1);
+    expect(versions.countRemaining().count).toBe(1);
     expect(store.scans).toHaveLength(1);
   });
 });
@@ -95,7 +95,7 @@ describe("versionAt", () => {
   it("finds the version of one key with one seek", () => {
     const store = withLongHistory();
     store.scans = [];
-    expect(shown([withValue(store, versionAt(store, bytes("b"), revision(50))!)])).toEqual(["b=v50"]);
+    expect(formatKeyValues([withValue(store, versionAt(store, bytes("b"), revision(50))!)])).toEqual(["b=v50"]);
     expect(store.scans.map((scan) => scan.rows)).toEqual([1]);
     expect(versionAt(store, bytes("b"), revision(2))).toBeUndefined();
     expect(versionAt(store, bytes("c"), revision(102))?.modRevision).toBe(2);

@@ -15,7 +15,7 @@ import type { KeyRange, Revision, StoredVersion } from "../model/types";
 import { VersionRows, type VersionRow } from "../rows/version-rows";
 import type { CountOptions, ReadView, Row, RowIterator, KeyCount, ScanOptions } from "../model/view";
 import type { RangeBudget } from "./range-budget";
-import { isSeparate } from "../migrations/separate-values";
+import { hasSeparateValue } from "../migrations/separate-values";
 
 /** The versions visible at one revision, in key order. Must be closed. */
 export interface Versions {
@@ -25,11 +25,11 @@ export interface Versions {
    *
    * @param readMax Stops after about this many read versions. 1 or more.
    */
-  countRest(readMax?: number): KeyCount;
+  countRemaining(readMax?: number): KeyCount;
   /** The key from which another reader can continue. */
   readonly nextKey: Uint8Array;
   /** True if `next` has ended early, because skipping keys without a visible version has used up the budget. */
-  readonly isCut?: boolean;
+  readonly isTruncated?: boolean;
   close(): void;
 }
 
@@ -85,7 +85,7 @@ export class CurrentVersions implements Versions {
     return row.keyValue ?? decodeLatestVersion(row.key, row.value);
   }
 
-  countRest(readMax = Number.POSITIVE_INFINITY): KeyCount {
+  countRemaining(readMax = Number.POSITIVE_INFINITY): KeyCount {
     let count = 0;
     if (this.#rows !== undefined) {
       const withValuesMax = Math.min(readMax, COUNT_WITH_VALUES_MAX);
@@ -157,7 +157,7 @@ export class PastVersions implements Versions {
   #pastKey: Uint8Array | undefined;
   readonly #first: Uint8Array;
   #last: Pick<Row, "key"> | undefined;
-  isCut = false;
+  isTruncated = false;
 
   /** @param budget Is charged for each skipped key that has no visible version. A prefix such as a queue may have any number of them. */
   constructor(
@@ -183,7 +183,7 @@ export class PastVersions implements Versions {
   }
 
   next(): StoredVersion | undefined {
-    while (!this.isCut) {
+    while (!this.isTruncated) {
       const latest = this.#latestRow;
       const pastKey = this.#pastKey;
       if (latest === undefined && pastKey === undefined) return undefined;
@@ -201,17 +201,17 @@ export class PastVersions implements Versions {
       if (this.budget === undefined) continue;
       this.#last = order <= 0 ? latest : { key: pastKey! };
       this.budget.rows -= 1;
-      this.isCut = this.budget.rows <= 0;
+      this.isTruncated = this.budget.rows <= 0;
     }
     return undefined;
   }
 
-  countRest(readMax = Number.POSITIVE_INFINITY): KeyCount {
+  countRemaining(readMax = Number.POSITIVE_INFINITY): KeyCount {
     const counted = this.#view.countKeys?.(this.nextKey, this.#end, { revision: this.#revision, readMax });
     if (counted !== undefined) return counted;
     for (let count = 0; count < readMax; count += 1) {
       if (this.next() === undefined)
-        return { count, read: count, next: this.isCut ? this.nextKey : undefined };
+        return { count, read: count, next: this.isTruncated ? this.nextKey : undefined };
     }
     return { count: readMax, read: readMax, next: this.nextKey };
   }
@@ -233,7 +233,7 @@ export class PastVersions implements Versions {
   #takeLatest(row: Row): StoredVersion | undefined {
     this.#latestRow = this.#latest.next();
     // A separate value is only in `history`.
-    const version = row.keyValue ?? (isSeparate(row.value) ? undefined : decodeLatestVersion(row.key, row.value));
+    const version = row.keyValue ?? (hasSeparateValue(row.value) ? undefined : decodeLatestVersion(row.key, row.value));
     return version !== undefined && version.modRevision <= this.#revision ? version : undefined;
   }
 

@@ -1,7 +1,7 @@
 import {
   concatBytes,
   EMPTY_BYTES,
-  OWN_MEMORY,
+  UNPOOLED_ALLOCATOR,
   readUint32,
   readUint64,
   writeUint32,
@@ -33,7 +33,7 @@ const VALUE_FORMAT = 3;
 const LINKED_FORMAT = 4;
 const READABLE_FORMATS: readonly (number | undefined)[] = [PLAIN_FORMAT, VALUE_FORMAT, LINKED_FORMAT];
 const LINKED_HEADER_BYTES = 9;
-export const HEAD_BYTES_MAX = LINKED_HEADER_BYTES;
+export const EVENT_ROW_HEADER_BYTES_MAX = LINKED_HEADER_BYTES;
 
 const FLAG_DELETE = 1;
 const FLAG_FIRST = 2;
@@ -99,8 +99,8 @@ function eventRowKeyBytes(sub: number): number {
   return sub === 0 ? 8 : 12;
 }
 
-export function eventRowKey(main: Revision, sub: number, memory = OWN_MEMORY): Uint8Array {
-  const key = memory.take(eventRowKeyBytes(sub));
+export function eventRowKey(main: Revision, sub: number, memory = UNPOOLED_ALLOCATOR): Uint8Array {
+  const key = memory.allocate(eventRowKeyBytes(sub));
   writeUint64(key, 0, main);
   if (sub !== 0) writeUint32(key, 8, sub);
   return key;
@@ -126,7 +126,7 @@ export function eventRowHeaderBytes(supersededValue: ValueLocation | undefined):
  * @param holdsValue True if a version refers to the value of the row's only event.
  * @param supersededValue The location of the superseded value. Only a row that holds a value may have it.
  */
-export function writeHead(
+export function writeEventRowHeader(
   row: Uint8Array,
   holdsValue: boolean,
   supersededValue: ValueLocation | undefined,

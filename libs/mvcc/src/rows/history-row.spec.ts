@@ -1,5 +1,5 @@
 import * as fc from "fast-check";
-import { compareBytes, OWN_MEMORY, utf8 } from "@quorate/base";
+import { compareBytes, UNPOOLED_ALLOCATOR, utf8 } from "@quorate/base";
 import {
   historyAfterPrefix,
   historyKey,
@@ -56,8 +56,8 @@ describe("a history key", () => {
 
 describe("a history row", () => {
   it("copies the latest row and adds the superseding revision", () => {
-    const latest = encodeLatest(revision(2), revision(5), 3, lease(-7n), utf8("old"), OWN_MEMORY);
-    const row = toHistoryRow(latest, revision(9), OWN_MEMORY);
+    const latest = encodeLatest(revision(2), revision(5), 3, lease(-7n), utf8("old"), UNPOOLED_ALLOCATOR);
+    const row = toHistoryRow(latest, revision(9), UNPOOLED_ALLOCATOR);
     expect(readSupersedingRevision(row)).toBe(9);
     expect(decodeHistoryVersion(utf8("k"), revision(5), row)).toEqual({
       key: utf8("k"),

@@ -3,7 +3,7 @@ import {
   copyBytes,
   EMPTY_BYTES,
   invariant,
-  OWN_MEMORY,
+  UNPOOLED_ALLOCATOR,
   readUint64,
   writeUint64,
 } from "@quorate/base";
@@ -39,11 +39,11 @@ const HISTORY_HEADER_BYTES = LATEST_HEADER_BYTES;
 
 /** The common prefix of all rows of `key`. It sorts before them and after the rows of all smaller keys. */
 export function historyPrefix(key: Uint8Array): Uint8Array {
-  return escapeInto(key, 0, OWN_MEMORY);
+  return escapeInto(key, 0, UNPOOLED_ALLOCATOR);
 }
 
 /** The key of the version with mod revision `mod`. A seek to it finds the newest version at or before `mod`. */
-export function historyKey(key: Uint8Array, mod: Revision, memory = OWN_MEMORY): Uint8Array {
+export function historyKey(key: Uint8Array, mod: Revision, memory = UNPOOLED_ALLOCATOR): Uint8Array {
   const row = escapeInto(key, REVISION_BYTES, memory);
   writeUint64(row, row.length - REVISION_BYTES, Number.MAX_SAFE_INTEGER - mod);
   return row;
@@ -89,7 +89,7 @@ export function userKeyOfPrefix(prefix: Uint8Array): Uint8Array {
 /** Makes the `history` row of a version from its `latest` row. */
 export function toHistoryRow(latest: Uint8Array, superseding: Revision, memory: Allocator): Uint8Array {
   invariant(latest.length >= LATEST_HEADER_BYTES, "a latest row has a header", { length: latest.length });
-  const row = memory.take(latest.length);
+  const row = memory.allocate(latest.length);
   // One copy of the whole row is faster than one for each part. Only version and lease move.
   row.set(latest);
   for (let offset = 0; offset < SUPERSEDING_OFFSET - VERSION_OFFSET; offset += 1) row[VERSION_OFFSET + offset] = latest[LATEST_VERSION_OFFSET + offset]!;
@@ -116,7 +116,7 @@ export function valueOfHistory(row: Uint8Array): Uint8Array {
 }
 
 /** True if this row of `history` has a reference to a value in `event`. */
-export function isReferringHistory(row: Uint8Array): boolean {
+export function historyHasValueReference(row: Uint8Array): boolean {
   return row[VERSION_OFFSET] === VALUE_IN_EVENT_FLAG;
 }
 
@@ -134,7 +134,7 @@ export function versionFieldsOfHistory(
 /** The escaped key with its terminator, followed by `extraBytes` empty bytes. */
 function escapeInto(key: Uint8Array, extraBytes: number, memory: Allocator): Uint8Array {
   const escapedBytes = escapedLength(key);
-  const row = memory.take(escapedBytes + TERMINATOR_BYTES + extraBytes);
+  const row = memory.allocate(escapedBytes + TERMINATOR_BYTES + extraBytes);
   row[escapedBytes] = 0;
   row[escapedBytes + 1] = TERMINATOR;
   if (escapedBytes === key.length) {

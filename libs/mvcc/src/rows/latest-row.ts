@@ -9,7 +9,7 @@ import {
 } from "@quorate/base";
 import { readLease, writeLease } from "@quorate/lease";
 import type { KeyValue, LeaseId, Revision } from "../model/types";
-import { isSeparate, separateValueBytes } from "../migrations/separate-values";
+import { hasSeparateValue, separateValueBytes } from "../migrations/separate-values";
 
 /*
  * A row of `latest`: create revision, mod revision, version, lease (8 bytes each, big endian), then the value. The header has a
@@ -50,7 +50,7 @@ export function encodeLatest(
   value: Uint8Array,
   memory: Allocator,
 ): Uint8Array {
-  const row = memory.take(LATEST_HEADER_BYTES + value.length);
+  const row = memory.allocate(LATEST_HEADER_BYTES + value.length);
   writeUint64(row, 0, create);
   writeUint64(row, MOD_REVISION_OFFSET, mod);
   writeUint64(row, LATEST_VERSION_OFFSET, version);
@@ -60,7 +60,7 @@ export function encodeLatest(
 }
 
 /** The row of a version whose value is in `event`. */
-export function encodeReferringLatest(
+export function encodeLatestWithReference(
   { createRevision, modRevision, version, lease }: VersionFields,
   { valueBytes, rowBytes, sub }: EventReference,
   memory: Allocator,
@@ -77,7 +77,7 @@ export function encodeReferringLatest(
 const NO_REFERENCE = new Uint8Array(REFERENCE_BYTES);
 
 /** True if this row of `latest` has a reference to a value in `event`. */
-export function isReferring(row: Uint8Array): boolean {
+export function hasValueReference(row: Uint8Array): boolean {
   return row[LATEST_VERSION_OFFSET] === VALUE_IN_EVENT_FLAG;
 }
 
@@ -97,8 +97,8 @@ export function subRevisionOfLatest(row: Uint8Array): number {
 
 /** Length of the value, also if it is large. */
 export function valueBytesOfLatest(row: Uint8Array): number {
-  if (isReferring(row)) return readUint32(row, LATEST_HEADER_BYTES);
-  return isSeparate(row) ? separateValueBytes(row) : row.length - LATEST_HEADER_BYTES;
+  if (hasValueReference(row)) return readUint32(row, LATEST_HEADER_BYTES);
+  return hasSeparateValue(row) ? separateValueBytes(row) : row.length - LATEST_HEADER_BYTES;
 }
 
 /** The bytes of a key and its current value; 0 without a row. */

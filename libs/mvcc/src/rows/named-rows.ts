@@ -34,7 +34,7 @@ export function readNamed<Column extends string>(
 /** Converts a binary string to the bytes of a key, with `prefix` in front. */
 export function keyFromBinaryString(name: string, memory: Allocator, prefix = EMPTY_BYTES): Uint8Array {
   const start = prefix.length;
-  const key = memory.take(start + name.length);
+  const key = memory.allocate(start + name.length);
   if (start > 0) key.set(prefix);
   for (let index = 0; index < name.length; index += 1) key[start + index] = name.charCodeAt(index);
   return key;

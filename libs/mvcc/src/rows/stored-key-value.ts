@@ -41,7 +41,7 @@ export function writeTombstone(writer: ByteWriter, key: Uint8Array): void {
 }
 
 /** A change as etcd stores it, in new memory. */
-export function storedChange({ kind, kv }: Pick<Event, "kind" | "kv">): Uint8Array {
+export function encodeEtcdChange({ kind, kv }: Pick<Event, "kind" | "kv">): Uint8Array {
   const writer = new ByteWriter(kv.key.length + kv.value.length + OVERHEAD_BYTES_MAX);
   if (kind === "delete") writeTombstone(writer, kv.key);
   else writeStoredKeyValue(writer, kv);

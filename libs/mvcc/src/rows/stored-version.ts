@@ -1,9 +1,9 @@
 import { ByteArena, copyBytes, EMPTY_BYTES, invariant } from "@quorate/base";
 import { eventRowKey } from "./event-row";
-import { historyKey, isReferringHistory, valueOfHistory, versionFieldsOfHistory } from "./history-row";
+import { historyKey, historyHasValueReference, valueOfHistory, versionFieldsOfHistory } from "./history-row";
 import {
   createRevisionOfLatest,
-  isReferring,
+  hasValueReference,
   leaseOfLatest,
   modRevisionOfLatest,
   readValueReference,
@@ -15,7 +15,7 @@ import type { KeyValue, Revision, StoredVersion } from "../model/types";
 import { PackedKeyValue } from "../model/packed-key-value";
 import { UnreadValue } from "../model/unread-value";
 import type { ReadView, ReferringVersion } from "../model/view";
-import { isSeparate } from "../migrations/separate-values";
+import { hasSeparateValue } from "../migrations/separate-values";
 
 /** One lookup reads values up to about this size. The engine holds all their blocks until it returns. */
 const LOOKUP_BYTES = 512 * 1024;
@@ -72,14 +72,14 @@ function valueOrReferenceOfLatest(
   modRevision: Revision,
   row: Uint8Array,
 ): Uint8Array | UnreadValue {
-  if (isReferring(row)) return valueInEvent(modRevision, row);
-  if (isSeparate(row)) return new ValueInHistory(historyKey(key, modRevision), valueBytesOfLatest(row));
+  if (hasValueReference(row)) return valueInEvent(modRevision, row);
+  if (hasSeparateValue(row)) return new ValueInHistory(historyKey(key, modRevision), valueBytesOfLatest(row));
   return valueOfLatest(row);
 }
 
 /** Decodes the version in a row of `history`. The result has views into `key` and `row`. */
 export function decodeHistoryVersion(key: Uint8Array, modRevision: Revision, row: Uint8Array): StoredVersion {
-  const value = isReferringHistory(row) ? valueInEvent(modRevision, row) : valueOfHistory(row);
+  const value = historyHasValueReference(row) ? valueInEvent(modRevision, row) : valueOfHistory(row);
   const { createRevision, version, lease } = versionFieldsOfHistory(row);
   return { key, createRevision, modRevision, version, value, lease };
 }
@@ -137,7 +137,7 @@ function loadValues(view: ReadView, versions: StoredVersion[], indexes: readonly
       invariant(row !== undefined && row.length > value.length, "a large value is in its row");
       return row.subarray(row.length - value.length);
     });
-    if (column === "event") view.values?.offer(unread, values);
+    if (column === "event") view.values?.admit(unread, values);
     const isLasting = view.hasLastingValues === true;
     for (const [index, version] of unread.entries())
       versions[inColumn[index]!] = toKeyValue(version, isLasting ? values[index]! : copyBytes(values[index]!));

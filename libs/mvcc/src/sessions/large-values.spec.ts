@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
-import { OWN_MEMORY, decodeUtf8, utf8 } from "@quorate/base";
+import { UNPOOLED_ALLOCATOR, decodeUtf8, utf8 } from "@quorate/base";
 import { compactEvents, NO_COMPACTION, type CompactionProgress } from "../history/compaction";
 import { previousKeyValues, readEvents } from "../history/event-log";
 import { EventRecorder } from "../history/event-recorder";
 import { holdsValue, valueRowBytes } from "../rows/event-row";
-import { encodeReferringLatest, readValueReference, valueBytesOfLatest } from "../rows/latest-row";
+import { encodeLatestWithReference, readValueReference, valueBytesOfLatest } from "../rows/latest-row";
 import { range, rangeSlice } from "../ranges/range";
 import type { RangeBudget } from "../ranges/range-budget";
 import { SortedRange } from "../ranges/sorted-range";
@@ -393,7 +393,7 @@ describe("the row of a version with a large value", () => {
       lease: lease(-1n),
     };
     const reference = { valueBytes: 2 ** 31, rowBytes: 2 ** 31 + 20, sub: 7 };
-    const row = encodeReferringLatest(fields, reference, OWN_MEMORY);
+    const row = encodeLatestWithReference(fields, reference, UNPOOLED_ALLOCATOR);
     expect(decodeLatestVersion(utf8("k"), row)).toMatchObject(fields);
     expect(readValueReference(row)).toEqual(reference);
     expect(valueBytesOfLatest(row)).toBe(2 ** 31);

@@ -72,7 +72,7 @@ export class LoadingSession {
  * @param compaction The progress of this store's compaction.
  * @returns The version, and the freed bytes; `undefined` if the key doesn't exist.
  */
-export function forgetKey(
+export function deleteWithoutEvent(
   { view, batch }: { readonly view: ReadView; readonly batch: WriteBatch },
   key: Uint8Array,
   compaction: CompactionProgress,

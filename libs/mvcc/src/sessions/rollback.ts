@@ -1,15 +1,15 @@
-import { binaryString, OWN_MEMORY } from "@quorate/base";
+import { binaryString, UNPOOLED_ALLOCATOR } from "@quorate/base";
 import { firstEventRow } from "../history/event-log";
 import { decodeEventRow } from "../rows/event-row";
 import { EventRecorder } from "../history/event-recorder";
 import {
   historyKey,
-  isReferringHistory,
+  historyHasValueReference,
   readSupersedingRevision,
   valueOfHistory,
   versionFieldsOfHistory,
 } from "../rows/history-row";
-import { encodeLatest, encodeReferringLatest, modRevisionOfLatest, readValueReference } from "../rows/latest-row";
+import { encodeLatest, encodeLatestWithReference, modRevisionOfLatest, readValueReference } from "../rows/latest-row";
 import { ReplayMismatchError } from "./replay-session";
 import type { Event, Revision } from "../model/types";
 import type { ReadView, WriteBatch } from "../model/view";
@@ -80,8 +80,8 @@ function undoEvents(view: ReadView, batch: WriteBatch, events: readonly Event[],
 /** Makes the `latest` row of a version from its `history` row. */
 function toLatestRow(modRevision: Revision, row: Uint8Array, isSeparate: boolean): Uint8Array {
   const fields = { modRevision, ...versionFieldsOfHistory(row) };
-  if (isReferringHistory(row)) return encodeReferringLatest(fields, readValueReference(row), OWN_MEMORY);
+  if (historyHasValueReference(row)) return encodeLatestWithReference(fields, readValueReference(row), UNPOOLED_ALLOCATOR);
   const { createRevision, version, lease } = fields;
-  const inline = encodeLatest(createRevision, modRevision, version, lease, valueOfHistory(row), OWN_MEMORY);
+  const inline = encodeLatest(createRevision, modRevision, version, lease, valueOfHistory(row), UNPOOLED_ALLOCATOR);
   return isSeparate ? toSeparateLatestRow(inline) : inline;
 }

@@ -1,6 +1,6 @@
 import { decodeUtf8 } from "@quorate/base";
 import { range } from "../ranges/range";
-import { MvccFixture, shown } from "../../testing/mvcc-fixture";
+import { MvccFixture, formatKeyValues } from "../../testing/mvcc-fixture";
 import { bytes, deleteRequest, lease, putRequest, rangeRequest, revision } from "../../testing/requests";
 import type { MvccColumn, WriteBatch } from "../model/view";
 import type { WriteSession } from "./write-session";
@@ -18,7 +18,7 @@ function writesOf(session: WriteSession): string[] {
 }
 
 function contents(store: MvccFixture, at = 0): string[] {
-  return shown(range(store, rangeRequest(zero, zero, { revision: revision(at) }), store.revision).kvs);
+  return formatKeyValues(range(store, rangeRequest(zero, zero, { revision: revision(at) }), store.revision).kvs);
 }
 
 describe("WriteSession", () => {
@@ -94,7 +94,7 @@ describe("WriteSession", () => {
       (session) => session.deleteRange(deleteRequest("a")),
       (session) => {
         const at = (main: number): string[] =>
-          shown(
+          formatKeyValues(
             range(
               session.view,
               rangeRequest(zero, zero, { revision: revision(main) }),
@@ -127,7 +127,7 @@ describe("WriteSession", () => {
     store.write((session) => {
       const response = session.deleteRange(deleteRequest("a", "z", true));
       expect(response).toMatchObject({ deleted: 2, revision: 3 });
-      expect(shown(response.prevKvs)).toEqual(["a=1", "b=2"]);
+      expect(formatKeyValues(response.prevKvs)).toEqual(["a=1", "b=2"]);
       expect(session.events.map((event) => `${event.main}.${event.sub} ${decodeUtf8(event.kv.key)}`)).toEqual([
         "3.0 a",
         "3.1 b",

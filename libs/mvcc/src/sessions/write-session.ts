@@ -1,5 +1,5 @@
 import { binaryString, ByteArena, copyBytes, invariant, pushAll } from "@quorate/base";
-import type { Deletion, EarlyWrites } from "../overlay/batch-deletions";
+import type { Deletion, BulkDeleteOptions } from "../overlay/batch-deletions";
 import { changedPrefixes } from "./changed-prefixes";
 import type { StoreRevisions } from "../transactions/checks";
 import type { EventRecorder } from "../history/event-recorder";
@@ -44,11 +44,11 @@ import type { ReadView, Row, WriteBatch } from "../model/view";
 /** Records which keys are attached to each lease. MVCC stores the lease of a key, but not the keys of a lease. */
 export interface LeaseAttachments {
   /** Is called when the lease of `key` changes. Either lease may be `NO_LEASE`. The key is valid only during the call. */
-  moved(key: Uint8Array, from: LeaseId, to: LeaseId): void;
+  onLeaseChange(key: Uint8Array, from: LeaseId, to: LeaseId): void;
 }
 
 /** A listener that accounts for the bytes of keys and their current values. */
-export interface KeySizes {
+export interface KeySizeListener {
   /**
    * Is called for each put and each deleted key. The key is valid only during the call.
    *
@@ -56,10 +56,10 @@ export interface KeySizes {
    * @param after The same after the change.
    * @param revisions The store's revisions before the command.
    */
-  resized(key: Uint8Array, before: number, after: number, revisions: StoreRevisions): void;
+  onResize(key: Uint8Array, before: number, after: number, revisions: StoreRevisions): void;
 }
 
-const NO_ATTACHMENTS: LeaseAttachments = { moved: () => undefined };
+const NO_ATTACHMENTS: LeaseAttachments = { onLeaseChange: () => undefined };
 
 /** Memory for the previous key-values of large deletions. */
 const PREV_KV_ARENA = new ByteArena();
@@ -69,7 +69,7 @@ export interface WriteSessionDependencies {
   readonly recorder: EventRecorder;
   readonly attachments?: LeaseAttachments;
   /** Enables bulk deletions, which write their rows straight into the batch of `flush`. That is faster and needs less memory. By default nothing is written before `flush`. */
-  readonly early?: EarlyWrites;
+  readonly bulkDelete?: BulkDeleteOptions;
   /** Enables writing in steps. By default all changes stay in memory until `flush`. */
   readonly steps?: WriteSteps | undefined;
 }
@@ -83,7 +83,7 @@ export interface WriteSteps {
 }
 
 /** A value that a put with `ignore_value` has written again. */
-export interface KeptValue {
+export interface RewrittenValue {
   readonly key: Uint8Array;
   readonly bytes: number;
 }
@@ -118,9 +118,9 @@ export class WriteSession implements TxnStore, StoreRevisions {
   #compactRevision: Revision;
   #nextSub = 0;
   /** Is notified of each change from now on. */
-  sizes: KeySizes | undefined;
+  sizeListener: KeySizeListener | undefined;
   /** The values that puts with `ignore_value` have written again. They collect here until the owner of the session unsets this field. */
-  keptValues: KeptValue[] | undefined;
+  rewrittenValues: RewrittenValue[] | undefined;
   /** The memory of the changes since the last step, without their events. */
   #changedBytes = 0;
   /** A summary of the steps that are already written. */
@@ -131,7 +131,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     start: StoreRevisions,
     private readonly dependencies: WriteSessionDependencies,
   ) {
-    this.#overlay = new OverlayView(dependencies.view, dependencies.early);
+    this.#overlay = new OverlayView(dependencies.view, dependencies.bulkDelete);
     this.#recorder = dependencies.recorder;
     this.#attachments = dependencies.attachments ?? NO_ATTACHMENTS;
     this.#revision = start.revision;
@@ -254,14 +254,14 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const oldKv = oldRow !== undefined && needsOldValue ? this.#keyValue(entry.key, oldRow) : undefined;
     const value = oldKv !== undefined && request.ignoreValue ? oldKv.value : request.value;
     if (request.ignoreValue) {
-      this.keptValues ??= [];
-      this.keptValues.push({ key: entry.key, bytes: value.length });
+      this.rewrittenValues ??= [];
+      this.rewrittenValues.push({ key: entry.key, bytes: value.length });
     }
 
     const kv = { key: entry.key, createRevision, modRevision: main, version, value, lease };
     kv.value = this.#overlay.changes.put(entry, kv, this.#nextSub);
-    if (lease !== oldLease) this.#attachments.moved(entry.key, oldLease, lease);
-    this.sizes?.resized(entry.key, liveKeyValueBytes(entry.key, oldRow), entry.key.length + value.length, this);
+    if (lease !== oldLease) this.#attachments.onLeaseChange(entry.key, oldLease, lease);
+    this.sizeListener?.onResize(entry.key, liveKeyValueBytes(entry.key, oldRow), entry.key.length + value.length, this);
     this.#record("put", entry, kv);
     if (this.#txn !== undefined) this.#txn.puts += 1;
     const prevKv = request.prevKv ? oldKv : undefined;
@@ -312,8 +312,8 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#overlay.deletions.deleteKeys(names, this.#deletion(remove, onBulkDeleted));
   }
 
-  #deletion(onEntry: Deletion["entry"], onBulkDeleted: Deletion["stored"]): Deletion {
-    return { main: this.#nextRevision, entry: onEntry, stored: onBulkDeleted };
+  #deletion(onEntry: Deletion["onEntry"], onBulkDeleted: Deletion["onBulkDeleted"]): Deletion {
+    return { main: this.#nextRevision, onEntry, onBulkDeleted };
   }
 
   /** Logical compaction: reads below `revision` fail from now on. `compactEvents` deletes the rows later. */
@@ -346,7 +346,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
   /** Writes the changes so far if they fill a step, and goes on with an empty overlay. */
   #writeStepIfDue(): void {
     if (!this.#isStepDue) return;
-    const { steps, view, early: bulkDelete } = this.dependencies;
+    const { steps, view, bulkDelete } = this.dependencies;
     const { cost } = this;
     const { layout } = this.#overlay.changes;
     const unfinished = this.#unfinishedEntries();
@@ -354,7 +354,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     steps!.write();
     this.#overlay = new OverlayView(view, bulkDelete, cost);
     this.#overlay.changes.layout = layout;
-    for (const entry of unfinished) this.#overlay.entries.continueWith(entry);
+    for (const entry of unfinished) this.#overlay.entries.carryOver(entry);
     this.#events.length = 0;
     this.#supersededRows.length = 0;
     this.#bulkDeletes = 0;
@@ -390,8 +390,8 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const main = this.#nextRevision;
     const lease = leaseOfLatest(row);
     this.#overlay.changes.delete(entry, main);
-    if (lease !== NO_LEASE) this.#attachments.moved(entry.key, lease, NO_LEASE);
-    this.sizes?.resized(entry.key, liveKeyValueBytes(entry.key, row), 0, this);
+    if (lease !== NO_LEASE) this.#attachments.onLeaseChange(entry.key, lease, NO_LEASE);
+    this.sizeListener?.onResize(entry.key, liveKeyValueBytes(entry.key, row), 0, this);
     this.#record("delete", entry, tombstone(entry.key, main));
   }
 
@@ -400,8 +400,8 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const supersededRevision = modRevisionOfLatest(row);
     const historyBytes = historyRowBytes(key, valueBytesOfLatest(row));
     const metadata = { main: this.#nextRevision, sub: this.#nextSub, supersededRevision, historyBytes };
-    if (isLeased(row)) this.#attachments.moved(key, leaseOfLatest(row), NO_LEASE);
-    this.sizes?.resized(key, liveKeyValueBytes(key, row), 0, this);
+    if (isLeased(row)) this.#attachments.onLeaseChange(key, leaseOfLatest(row), NO_LEASE);
+    this.sizeListener?.onResize(key, liveKeyValueBytes(key, row), 0, this);
     this.#recorder.appendDelete(key, metadata);
     this.#changedBytes += CHANGE_BYTES + key.length + row.length;
     this.#bulkDeletes += 1;

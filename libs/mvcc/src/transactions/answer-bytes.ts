@@ -1,6 +1,6 @@
 import { isSingleKey } from "../model/key-range";
 import { openStoredVersions } from "../ranges/open-versions";
-import { isFiltered, KEY_VALUE_BYTES, passes, sizeInResponse } from "../ranges/range-rows";
+import { isFiltered, KEY_VALUE_OVERHEAD_BYTES, matchesFilters, sizeInResponse } from "../ranges/range-rows";
 import { executedOperations, type TxnPath } from "./txn";
 import type { KeyRange, RangeRequest, Revision, TxnRequest } from "../model/types";
 import type { ReadView } from "../model/view";
@@ -32,7 +32,7 @@ export function isTxnTooLarge(limits: ResponseSizeLimits, txn: TxnRequest, path:
   for (const op of executedOperations(txn, path)) {
     if (op.kind === "put") {
       const { key, value, prevKv } = op.request;
-      putBytes += key.length + value.length + KEY_VALUE_BYTES;
+      putBytes += key.length + value.length + KEY_VALUE_OVERHEAD_BYTES;
       if (prevKv) returned.push({ keys: { key, rangeEnd: undefined } });
     } else if (op.kind === "delete-range" && op.request.prevKv) returned.push({ keys: op.request });
     else if (op.kind === "range" && !op.request.countOnly)
@@ -78,7 +78,7 @@ function measureReturnedBytes({ view, revision }: ResponseSizeLimits, { keys, ra
     while (returnedBytes() <= bytesMax && !(stopsAtLimit && count === limit)) {
       const version = versions.next();
       if (version === undefined) break;
-      if (range !== undefined && !passes(range, version)) continue;
+      if (range !== undefined && !matchesFilters(range, version)) continue;
       const size = sizeInResponse(version, range?.keysOnly === true);
       bytes += size;
       largest = Math.max(largest, size);

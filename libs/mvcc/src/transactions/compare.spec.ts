@@ -13,9 +13,9 @@ store.write((session) => session.put(putRequest("b", "z")));
 store.write((session) => session.put(putRequest("a", "m", { lease: lease(5n) })));
 
 const TRUE_FOR: Record<string, readonly Result[]> = {
-  below: ["less", "not-equal"],
+  broker: ["less", "not-equal"],
   same: ["equal"],
-  above: ["greater", "not-equal"],
+  startDependents: ["greater", "not-equal"],
   never: [],
 };
 const RESULTS: readonly Result[] = ["equal", "greater", "less", "not-equal"];

@@ -33,17 +33,17 @@ export interface TxnStore {
 const UNSET = 0 as Revision;
 
 /** Runs the operations of one command whose response a client waits for. Key-values that exceed the response budget are left unread. */
-export class Operations {
+export class OperationRunner {
   readonly #startRevision: Revision;
   readonly #changed: KeyRange[] = [];
   #interim: Map<KeyRange, StoredVersion> | undefined;
 
   constructor(
     private readonly store: TxnStore,
-    private readonly room: ResponseBudget,
+    private readonly budget: ResponseBudget,
   ) {
     this.#startRevision = store.visibleRevision;
-    room.beginCommand();
+    budget.beginCommand();
   }
 
   range(request: RangeRequest): RangeResponse {
@@ -80,7 +80,7 @@ export class Operations {
 
   #deferIfOverBudget(request: RangeRequest): UnreadRange | undefined {
     const { store } = this;
-    if (this.room.takes(store.view, request, store.visibleRevision)) return undefined;
+    if (this.budget.tryCharge(store.view, request, store.visibleRevision)) return undefined;
     if (request.revision > 0) return { request, changed: [] };
     const changed = store.visibleRevision === this.#startRevision ? [] : [...this.#changed];
     const unread = { request: { ...request, revision: this.#startRevision }, changed };

@@ -1,5 +1,5 @@
 import * as fc from "fast-check";
-import { MvccFixture, shown } from "../../testing/mvcc-fixture";
+import { MvccFixture, formatKeyValues } from "../../testing/mvcc-fixture";
 import {
   compareRequest,
   deleteRequest,
@@ -97,7 +97,7 @@ describe("ReadTxn", () => {
       store.compactRevision = store.revision;
     });
     const found = "response" in result ? result.response.responses[0] : undefined;
-    expect([steps, found?.kind === "range" && shown(found.response.kvs)]).toEqual([4, ["k0=at 24"]]);
+    expect([steps, found?.kind === "range" && formatKeyValues(found.response.kvs)]).toEqual([4, ["k0=at 24"]]);
   });
 
   it("fails if a revision that it names is compacted meanwhile", () => {

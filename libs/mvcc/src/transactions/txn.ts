@@ -3,7 +3,7 @@ import type { ResponseBudget } from "../ranges/answer-room";
 import { checkPutOfTxn, checkRangeOfTxn, type LeaseTable, type StoreRevisions } from "./checks";
 import { evaluateCompare } from "./compare";
 import type { MvccError } from "../model/errors";
-import { Operations, withoutPrevKv, type TxnStore } from "./operations";
+import { OperationRunner, withoutPrevKv, type TxnStore } from "./operations";
 import type { KeyRange, RequestOp, ResponseOp, Revision, TxnRequest, TxnResponse } from "../model/types";
 import type { ReadView } from "../model/view";
 
@@ -39,7 +39,7 @@ export function checkTxn(
   leases: LeaseTable,
 ): MvccError | undefined {
   const check = new TxnChecker(view, path, revisions, leases);
-  return check.puts(txn) ?? check.ranges(txn);
+  return check.checkPuts(txn) ?? check.checkRanges(txn);
 }
 
 class TxnChecker {
@@ -57,11 +57,11 @@ class TxnChecker {
     this.#leases = leases;
   }
 
-  puts(txn: TxnRequest): MvccError | undefined {
+  checkPuts(txn: TxnRequest): MvccError | undefined {
     return this.#firstError(txn, (op) => this.#checkPut(op));
   }
 
-  ranges(txn: TxnRequest): MvccError | undefined {
+  checkRanges(txn: TxnRequest): MvccError | undefined {
     return this.#firstError(txn, (op) =>
       op.kind === "range" ? checkRangeOfTxn(op.request, this.#revisions) : undefined,
     );
@@ -108,7 +108,7 @@ export function runTxn(
 ): TxnResponse {
   if (budget === undefined) applyWritesOnly(store, executedOperations(txn, path));
   const responses =
-    budget === undefined ? [] : new TxnRunner(new Operations(store, budget), path).run(txn).responses;
+    budget === undefined ? [] : new TxnRunner(new OperationRunner(store, budget), path).run(txn).responses;
   // Only the outermost response has the store's revision in its header. In nested ones it is empty.
   return { revision: store.visibleRevision, succeeded: path[0] === true, responses };
 }
@@ -121,11 +121,11 @@ function applyWritesOnly(store: TxnStore, operations: readonly RequestOp[]): voi
 }
 
 class TxnRunner {
-  readonly #operations: Operations;
+  readonly #operations: OperationRunner;
   readonly #path: TxnPath;
   #pathIndex = 0;
 
-  constructor(operations: Operations, path: TxnPath) {
+  constructor(operations: OperationRunner, path: TxnPath) {
     this.#operations = operations;
     this.#path = path;
   }

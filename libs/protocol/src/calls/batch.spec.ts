@@ -1,4 +1,4 @@
-import { around } from "@quorate/testing";
+import { boundaryValues } from "@quorate/testing";
 import {
   decodeBatchRequest,
   decodeBatchResponse,
@@ -33,7 +33,7 @@ describe("batches of calls", () => {
   });
 
   // From each of these sizes on, a length takes one byte more.
-  it.each(around(2 ** 7, 2 ** 14, 2 ** 21))("encode a call and a response of %i bytes", (size) => {
+  it.each(boundaryValues(2 ** 7, 2 ** 14, 2 ** 21))("encode a call and a response of %i bytes", (size) => {
     const bytes = new Uint8Array(size).fill(0xff);
     const next = Uint8Array.of(1, 2);
     const calls = decodeBatchRequest(

@@ -182,6 +182,6 @@ const NAMES_BY_TEXT: ReadonlyMap<string | undefined, FailureName> = new Map([
 ]);
 
 /** Names the failure of a server that sends no names, such as etcd. Only a whole text counts, because other texts may quote a user's key. */
-export function failureWithText(text: string): FailureName | undefined {
+export function failureNameForText(text: string): FailureName | undefined {
   return NAMES_BY_TEXT.get(text);
 }

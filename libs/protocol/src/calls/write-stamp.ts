@@ -6,26 +6,26 @@
  * Only the leader remembers, and only in memory. Replicating the numbers would cost every write, and they could never be deleted. Instead each message names the *epoch* of the leader's table, and is valid only in it. A new leader starts a new epoch, and so does a leader whose table is full. A client learns the epoch from a rejection, and resends only those writes that it still waits for.
  */
 
-export interface WriteStamp {
+export interface WriteSequence {
   /** A random number below 2^53 that identifies the client. */
   readonly client: number;
   /** The number of this message, from 1. */
   readonly sequence: number;
   /** The highest number of a message with a write whose outcome is unknown, or 0. */
-  readonly givenUp: number;
+  readonly highestAbandoned: number;
   /** True if the message has several writes of one key, which must keep their order. */
   readonly repeatsKeys: boolean;
   /** The leader's epoch, from the last rejection. It is opaque to the client. */
   readonly epoch: string;
 }
 
-export const WRITE_STAMP_HEADER = "Quorate-Write";
+export const WRITE_SEQUENCE_HEADER = "Quorate-Write";
 /** A client's initial epoch. No leader has it, so the first write is rejected, and the rejection carries the right one. */
 export const NO_EPOCH = "0";
 
 const HEADER_PATTERN = /^(\d{1,16}) (\d{1,15}) (\d{1,15}) ([01]) ([\d.]{1,40})$/;
 
-export function writeStampText({ client, sequence, givenUp: highestAbandoned, repeatsKeys, epoch }: WriteStamp): string {
+export function formatWriteSequence({ client, sequence, highestAbandoned, repeatsKeys, epoch }: WriteSequence): string {
   return `${client} ${sequence} ${highestAbandoned} ${repeatsKeys ? 1 : 0} ${epoch}`;
 }
 
@@ -34,7 +34,7 @@ export function writeStampText({ client, sequence, givenUp: highestAbandoned, re
  *
  * @returns `undefined` if the text is no stamp.
  */
-export function parseWriteSequence(text: string): WriteStamp | undefined {
+export function parseWriteSequence(text: string): WriteSequence | undefined {
   const fields = HEADER_PATTERN.exec(text);
   if (fields === null) return undefined;
   const [, client, sequence, highestAbandoned, repeatsKeys, epoch] = fields;
@@ -42,7 +42,7 @@ export function parseWriteSequence(text: string): WriteStamp | undefined {
   return {
     client: Number(client),
     sequence: Number(sequence),
-    givenUp: Number(highestAbandoned),
+    highestAbandoned: Number(highestAbandoned),
     repeatsKeys: repeatsKeys === "1",
     epoch: epoch!,
   };

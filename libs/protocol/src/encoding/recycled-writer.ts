@@ -36,7 +36,7 @@ export class RecycledWriter extends BufferWriter {
   }
 
   /** Returns the bytes without a copy. They are valid until the next message is encoded. */
-  lend(): Uint8Array {
+  finishWithoutCopy(): Uint8Array {
     const bytes = this.buf.subarray(0, this.pos);
     this.#release();
     return bytes;

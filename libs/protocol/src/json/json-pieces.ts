@@ -38,7 +38,7 @@ interface FieldRun {
   readonly start: number;
   readonly end: number;
   /** The position of the last occurrence's content, if it has a length. */
-  readonly content: number;
+  readonly contentStart: number;
   readonly isSingleOccurrence: boolean;
 }
 
@@ -56,12 +56,12 @@ function* messageChunks(type: Type, bytes: Uint8Array, options: JsonOutputOption
       yield Buffer.from("]");
       openList = undefined;
     }
-    const isLarge = run.end - run.content > CHUNK_BYTES && run.isSingleOccurrence;
+    const isLarge = run.end - run.contentStart > CHUNK_BYTES && run.isSingleOccurrence;
     if (isLarge && field.resolvedType !== null) {
       const name =
         openList === field ? "," : `${separator}${JSON.stringify(field.name)}:${field.repeated ? "[" : ""}`;
       yield Buffer.from(name);
-      yield* messageChunks(field.resolvedType as Type, bytes.subarray(run.content, run.end), options);
+      yield* messageChunks(field.resolvedType as Type, bytes.subarray(run.contentStart, run.end), options);
     } else {
       // Converts a message that has only this field, and then removes the surrounding braces, or brackets for a list.
       const text = JSON.stringify(decodeToJson(type, bytes.subarray(run.start, run.end), options));
@@ -98,7 +98,7 @@ function* fieldRuns(type: Type, bytes: Uint8Array): Generator<FieldRun, void> {
     const end = reader.pos;
     const extendsRun = run !== undefined && run.field === field && end - run.start <= CHUNK_BYTES;
     if (run !== undefined && !extendsRun) yield run;
-    run = extendsRun ? { ...run!, end, isSingleOccurrence: false } : { field, start, end, content: contentStart, isSingleOccurrence: true };
+    run = extendsRun ? { ...run!, end, isSingleOccurrence: false } : { field, start, end, contentStart, isSingleOccurrence: true };
   }
   if (run !== undefined) yield run;
 }

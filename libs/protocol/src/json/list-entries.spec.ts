@@ -3,7 +3,7 @@ import { encodeBatchRequest } from "../calls/batch";
 import { declaredRpcs, rpcSchemaOf } from "../operations/declared-rpcs";
 import { parseJson, TooManyEntriesError } from "./json";
 import { findMessageType } from "./json-schema";
-import { BATCH_LISTS, hasMoreEntries, REQUEST_LISTS, WATCH_COMMAND_LISTS, type Lists } from "./list-entries";
+import { BATCH_LISTS, hasMoreEntries, REQUEST_LISTS, WATCH_COMMAND_LISTS, type ListFields } from "./list-entries";
 import { etcdserverpb, quorate } from "../encoding/messages";
 
 const many = <T>(count: number, entry: T): T[] => Array<T>(count).fill(entry);
@@ -15,7 +15,7 @@ describe("hasMoreEntries", () => {
   const nested = txn({ compare: many(3, {}), failure: many(2, { requestTxn: { success: many(4, {}) } }) });
   const { WatchControl, RevisionTimesRequest } = quorate.api.v1;
 
-  it.each<[string, Uint8Array, Lists, number]>([
+  it.each<[string, Uint8Array, ListFields, number]>([
     ["a nested transaction", nested, TXN, 13],
     ["a batch", encodeBatchRequest(many(2, { kind: "txn", bytes: nested })), BATCH_LISTS, 2 * (12 + 13)],
     ["empty calls", Buffer.from("0a000a00", "hex"), BATCH_LISTS, 24],
@@ -43,7 +43,7 @@ describe("hasMoreEntries", () => {
         const inner = resolvedType instanceof Type && depth > 0 ? paths(resolvedType, depth - 1) : [];
         return [...(repeated ? [`${id}`] : []), ...inner.map((path) => `${id}.${path}`)];
       });
-    const known = (lists: Lists, depth: number): string[] =>
+    const known = (lists: ListFields, depth: number): string[] =>
       Object.keys(lists).flatMap((id) => {
         const { entries, inner } = lists[Number(id)]!;
         const below = inner !== undefined && depth > 0 ? known(inner, depth - 1) : [];

@@ -6,7 +6,7 @@ import { BYTES, NESTING_MAX } from "../encoding/messages";
 /** The most entries in all lists of one request. Transactions within the default of `--max-txn-ops` have far fewer. */
 export const LIST_ENTRIES_MAX = 65_536;
 /** The factor by which a message with many requests may exceed the limit of one: a batch of calls, or the commands of a watch stream. */
-export const BATCH_SIZE = 4;
+export const BATCH_ENTRIES_FACTOR = 4;
 
 /** Returns the limit for one request, with room for a transaction whose three lists are full. */
 export function listEntriesMax(txnOpsMax: number): number {
@@ -14,21 +14,21 @@ export function listEntriesMax(txnOpsMax: number): number {
 }
 
 /** The fields of a message that are lists or contain lists, by their numbers. */
-export interface Lists {
+export interface ListFields {
   [field: number]: {
     /** How many entries each occurrence of the field counts as, or 0 if it is no list. `packed` means that one occurrence may hold many numbers. */
     readonly entries: number | "packed";
-    readonly inner?: Lists;
+    readonly inner?: ListFields;
   };
 }
 
 const LIST = { entries: 1 };
 const PACKED = { entries: "packed" } as const;
-const TXN: Lists = { 1: LIST };
+const TXN: ListFields = { 1: LIST };
 TXN[2] = TXN[3] = { entries: 1, inner: { 4: { entries: 0, inner: TXN } } };
 
 /** The requests that have lists, by their full names. A spec compares this table with the proto files. */
-export const REQUEST_LISTS: Readonly<Record<string, Lists>> = {
+export const REQUEST_LISTS: Readonly<Record<string, ListFields>> = {
   "etcdserverpb.TxnRequest": TXN,
   "etcdserverpb.WatchRequest": { 1: { entries: 0, inner: { 5: PACKED } } },
   "etcdserverpb.MemberAddRequest": { 1: LIST },
@@ -37,20 +37,20 @@ export const REQUEST_LISTS: Readonly<Record<string, Lists>> = {
 };
 
 /** The list fields of a batch request. A call counts as 12 entries, because it takes much more memory than an entry of a transaction. */
-export const BATCH_LISTS: Lists = { 1: { entries: 12, inner: { 4: { entries: 0, inner: TXN } } } };
+export const BATCH_LISTS: ListFields = { 1: { entries: 12, inner: { 4: { entries: 0, inner: TXN } } } };
 
 /** The list fields of both WatchOpen and WatchControl. */
-export const WATCH_COMMAND_LISTS: Lists = {
+export const WATCH_COMMAND_LISTS: ListFields = {
   4: { entries: 1, inner: { 3: { entries: 0, inner: { 1: PACKED } } } },
 };
 
 /** True if the lists of an encoded message have more than `max` entries. A malformed message is counted as far as it can be read. */
-export function hasMoreEntries(message: Uint8Array, lists: Lists, max: number): boolean {
+export function hasMoreEntries(message: Uint8Array, lists: ListFields, max: number): boolean {
   // A message counts as at most 6 entries per byte, so a short one needs no scan.
   if (message.length * 6 <= max) return false;
   const reader = Reader.create(message);
   let entries = 0;
-  const count = (fields: Lists, end: number, depth: number): void => {
+  const count = (fields: ListFields, end: number, depth: number): void => {
     while (reader.pos < end && entries <= max) {
       const tag = reader.uint32();
       const field = fields[tag >>> 3];

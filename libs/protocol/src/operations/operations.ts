@@ -211,7 +211,7 @@ export function operationNames(): OperationName[] {
 }
 
 /** Returns the row of an operation, for a name that the compiler can't check. */
-export function operationNamed(name: string): Operation | undefined {
+export function findOperation(name: string): Operation | undefined {
   return Object.hasOwn(OPERATIONS, name) ? OPERATIONS[name as OperationName] : undefined;
 }
 

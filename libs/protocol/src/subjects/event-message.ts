@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, hexId } from "@quorate/base";
-import { isBelowAny } from "./event-prefixes";
+import { hasAnyPrefix } from "./event-prefixes";
 import { saturatingNumber, signedId } from "../encoding/int64";
 import { decodeMessage, mvccpb } from "../encoding/messages";
 import type { PublicSubjects } from "./public-subjects";
@@ -47,7 +47,7 @@ export function toEventMessage(
   const { type, kv } = decodeMessage("Event", mvccpb.Event, event);
   const kind = type === mvccpb.Event.EventType.DELETE ? "delete" : "put";
   const key = kv?.key ?? EMPTY_BYTES;
-  if (prefixes !== undefined && !isBelowAny(prefixes, key)) return undefined;
+  if (prefixes !== undefined && !hasAnyPrefix(prefixes, key)) return undefined;
   const subject = subjects.event(kind, key);
   if (subject === undefined) return undefined;
   const headers: Record<string, string> = {

@@ -1,5 +1,5 @@
 import { binaryStringToBytes, utf8 } from "@quorate/base";
-import { eventPrefixBytes, eventsBelow, isBelowAny, isEventPrefix } from "./event-prefixes";
+import { eventPrefixBytes, prefixEventsSubject, hasAnyPrefix, isEventPrefix } from "./event-prefixes";
 import { parseClusterName, PublicSubjects } from "./public-subjects";
 
 const subjects = new PublicSubjects(parseClusterName("c".repeat(64)));
@@ -16,7 +16,7 @@ describe("prefixes whose changes are published", () => {
     expect(eventPrefixBytes("é%2C%25%ff/")).toEqual(Uint8Array.from([0xc3, 0xa9, 0x2c, 0x25, 0xff, 0x2f]));
     const longest = `${"€".repeat(200)}/`;
     expect(isEventPrefix(longest)).toBe(true);
-    expect(eventsBelow(subjects, utf8(longest))).toBeDefined();
+    expect(prefixEventsSubject(subjects, utf8(longest))).toBeDefined();
   });
 
   it("have a subject that matches their keys, and no others", () => {
@@ -25,9 +25,9 @@ describe("prefixes whose changes are published", () => {
     const short = ["", ...letters, ...longer(letters)];
     const keys = [...short, ...longer(short), ...longer(longer(short))].map(binaryStringToBytes);
     for (const prefix of short.map((text) => binaryStringToBytes(`${text}/`))) {
-      const start = eventsBelow(subjects, prefix)!.replace("*", "put").slice(0, -1);
+      const start = prefixEventsSubject(subjects, prefix)!.replace("*", "put").slice(0, -1);
       const heard = keys.filter((key) => subjects.event("put", key)!.startsWith(start));
-      expect(heard).toEqual(keys.filter((key) => isBelowAny([prefix], key)));
+      expect(heard).toEqual(keys.filter((key) => hasAnyPrefix([prefix], key)));
     }
   });
 });

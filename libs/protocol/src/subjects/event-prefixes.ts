@@ -25,7 +25,7 @@ export function eventPrefixBytes(text: string): Uint8Array {
   );
 }
 
-export function isBelowAny(prefixes: readonly Uint8Array[], key: Uint8Array): boolean {
+export function hasAnyPrefix(prefixes: readonly Uint8Array[], key: Uint8Array): boolean {
   return prefixes.some((prefix) => equalBytes(prefix, key.subarray(0, prefix.length)));
 }
 
@@ -37,7 +37,7 @@ export function keyEventsSubject(subjects: PublicSubjects, key: Uint8Array): str
 }
 
 /** Returns the subject that matches the changes of all keys that begin with `prefix`, which ends with a slash, and of no other. */
-export function eventsBelow(subjects: PublicSubjects, prefix: Uint8Array): string | undefined {
+export function prefixEventsSubject(subjects: PublicSubjects, prefix: Uint8Array): string | undefined {
   const parentSubject = keyEventsSubject(subjects, prefix.subarray(0, -1));
   return parentSubject && `${parentSubject}.>`;
 }

@@ -26,7 +26,7 @@ export async function jobsAddedWith(
   store: QueueStore,
 ): Promise<readonly StoredKey[]> {
   const bounds = { minCreateRevision: createRevision, maxCreateRevision: createRevision };
-  return (await store.read([{ ...layout.all("jobs"), ...bounds, keysOnly: true }])).found[0]!.keyValues;
+  return (await store.read([{ ...layout.all("jobs"), ...bounds, keysOnly: true }])).results[0]!.keyValues;
 }
 
 /** Returns the keys in `delayed` that were written together with a key in `taken`. */
@@ -36,5 +36,5 @@ export async function delaysWrittenWith(
   store: QueueStore,
 ): Promise<readonly StoredKey[]> {
   const bounds = { minModRevision: modRevision, maxModRevision: modRevision };
-  return (await store.read([{ ...layout.delays, ...bounds, keysOnly: true }])).found[0]!.keyValues;
+  return (await store.read([{ ...layout.delays, ...bounds, keysOnly: true }])).results[0]!.keyValues;
 }

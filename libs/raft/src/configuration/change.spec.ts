@@ -1,5 +1,5 @@
 import * as fc from "fast-check";
-import { quorumsMeet } from "../../testing/naive-quorum";
+import { quorumsIntersect } from "../../testing/naive-quorum";
 import type { Configuration, MemberId } from "../types";
 import { changeConfiguration, isJoint, isSafeStep, type ConfigurationChange } from "./change";
 
@@ -149,7 +149,7 @@ describe("changes with a witness", () => {
             `o${at}`,
             order.filter((id) => to.incoming.includes(id)).slice(0, to.incoming.length >> 1),
           );
-          expect([quorumsMeet(from, to, claims), quorumsMeet(to, to, claims), isSafeStep(from, to)]).toEqual([
+          expect([quorumsIntersect(from, to, claims), quorumsIntersect(to, to, claims), isSafeStep(from, to)]).toEqual([
             true,
             true,
             true,

@@ -21,7 +21,7 @@ export type ConfigurationChange =
   | { readonly kind: "leave-joint"; readonly staying?: readonly MemberId[] };
 
 /** The kind of change that adds a new member, by role. */
-export const ADDING = { voter: "add-voter", learner: "add-learner" } as const satisfies ByRole<
+export const ADD_CHANGE_BY_ROLE = { voter: "add-voter", learner: "add-learner" } as const satisfies ByRole<
   ConfigurationChange["kind"]
 >;
 

@@ -39,6 +39,6 @@ describe("a candidate with the latest term, after disks have gone back in time",
 
 it("a core tells its commit index, its last index, and the entries that it lacks", () => {
   const { raft } = new LoneMember({ terms: [1, 1, 5], commit: 2 });
-  const lacking = [1, 2].map((one) => raft.lacks({ term: term(one), index: logIndex(2) }));
+  const lacking = [1, 2].map((one) => raft.lacksEntry({ term: term(one), index: logIndex(2) }));
   expect([raft.commit, raft.lastIndex, lacking]).toEqual([2, 3, [false, true]]);
 });

@@ -37,9 +37,9 @@ export class DivergedError extends InvariantError {
  * @param isFirst All earlier entries are known to match.
  * @throws {DivergedError}
  */
-export function expectNoConflict(log: RaftLog, entry: EntryId, isFirst = false): void {
+export function assertNoConflict(log: RaftLog, entry: EntryId, isFirst = false): void {
   const { term, index } = entry;
-  if (index <= log.commit && lacks(log, entry))
+  if (index <= log.commit && logLacksEntry(log, entry))
     throw new DivergedError(isFirst ? index : undefined, { term, index, commit: log.commit });
 }
 
@@ -47,7 +47,7 @@ export function expectNoConflict(log: RaftLog, entry: EntryId, isFirst = false):
  * Whether the log certainly lacks an entry. The terms of compacted entries are gone, but terms never fall within a log. So an entry at a
  * compacted index is certainly missing if its term is above that of the last compacted entry.
  */
-export function lacks(log: Pick<RaftLog, "compacted" | "contains">, entry: EntryId): boolean {
+export function logLacksEntry(log: Pick<RaftLog, "compacted" | "contains">, entry: EntryId): boolean {
   return entry.index < log.compacted.index ? entry.term > log.compacted.term : !log.contains(entry);
 }
 
@@ -58,17 +58,17 @@ export function lacks(log: Pick<RaftLog, "compacted" | "contains">, entry: Entry
  * It is not held back for ever. If no other leader appears, the members that agree are no majority. A retirement then tells the operator
  * what is wrong, while a campaign that never ends would not.
  */
-export class Contradiction {
+export class StaleCandidateGuard {
   /** The ticks since a voter first contradicted this member's log. */
   #ticks: number | undefined;
 
-  constructor(private readonly patienceTicks: number) {}
+  constructor(private readonly delayTicksMax: number) {}
 
   /** Whether a pre-vote counts, if its sender knows `committed` to be committed. */
   permits(log: RaftLog, committed: EntryId | undefined): boolean {
-    if (committed === undefined || !lacks(log, committed)) return true;
+    if (committed === undefined || !logLacksEntry(log, committed)) return true;
     this.#ticks ??= 0;
-    return this.#ticks >= this.patienceTicks;
+    return this.#ticks >= this.delayTicksMax;
   }
 
   tick(hasLeader: boolean): void {

@@ -1,4 +1,4 @@
-import { around } from "@quorate/testing";
+import { boundaryValues } from "@quorate/testing";
 import { RAFT_DEFAULTS } from "../options";
 import { createLog, sizedEntries } from "../../testing/log-fixtures";
 import type { Entry, LogIndex } from "../types";
@@ -17,7 +17,7 @@ function entriesOf(bytes: number): Entry[] {
 }
 
 describe("EntryCache", () => {
-  it.each(around(RAFT_DEFAULTS.cacheBytesMax))(
+  it.each(boundaryValues(RAFT_DEFAULTS.cacheBytesMax))(
     "keeps a total of %i bytes if that is its size limit",
     (bytes) => {
       const entries = entriesOf(bytes);
@@ -56,7 +56,7 @@ describe("EntryCache", () => {
     expect(cache.chainAt(at(4))).toBe(44);
   });
 
-  it.each(around(RAFT_DEFAULTS.appendBytesMax))("cuts a slice at a limit of %i bytes", (bytes) => {
+  it.each(boundaryValues(RAFT_DEFAULTS.appendBytesMax))("cuts a slice at a limit of %i bytes", (bytes) => {
     const entries = entriesOf(bytes);
     const cache = new EntryCache(at(1), 0);
     for (const entry of entries) cache.append(entry);

@@ -1,6 +1,6 @@
 import { invariant } from "@quorate/base";
 import type { Entry, LogIndex } from "../types";
-import { countWithin, entrySize } from "./entry-size";
+import { countEntriesThatFit, entrySize } from "./entry-size";
 
 /** The newest entries of the log in memory, without a gap up to the last one. */
 export class EntryCache {
@@ -51,7 +51,7 @@ export class EntryCache {
     const start = this.#head + from - this.#first;
     return this.#entries.slice(
       start,
-      start + countWithin(this.#entries, start, start + to - from + 1, bytesMax),
+      start + countEntriesThatFit(this.#entries, start, start + to - from + 1, bytesMax),
     );
   }
 

@@ -59,7 +59,7 @@ describe("FetchedRanges", () => {
   it("forgets its entries, and the requests that it has not sent", () => {
     const ranges = fetched(1, LOG);
     ranges.request(logIndex(30), logIndex(31));
-    ranges.forget();
+    ranges.clear();
     expect([ranges.at(logIndex(1)), ranges.take()]).toEqual([undefined, []]);
   });
 });

@@ -1,6 +1,6 @@
 import type { RaftEffect } from "../effect";
 import type { Entry, LogIndex, Term } from "../types";
-import { countWithin } from "./entry-size";
+import { countEntriesThatFit } from "./entry-size";
 
 /**
  * How many responses are kept. A reader uses its response when it arrives and needs at most one older one, so twice the
@@ -38,7 +38,7 @@ export class FetchedRanges {
     if (range === undefined) return undefined;
     const start = from - range[0]!.index;
     const end = Math.min(range.length, start + to - from + 1);
-    return range.slice(start, start + countWithin(range, start, end, bytesMax));
+    return range.slice(start, start + countEntriesThatFit(range, start, end, bytesMax));
   }
 
   request(from: LogIndex, to: LogIndex): void {
@@ -81,7 +81,7 @@ export class FetchedRanges {
   }
 
   /** Drops all fetched entries, because nobody needs them any more or because the log changed. */
-  forget(): void {
+  clear(): void {
     this.#ranges = [];
     this.#requested.clear();
   }

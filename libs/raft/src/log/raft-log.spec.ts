@@ -1,7 +1,7 @@
 import { idAt, createLog, createRaftLog, sizedEntries } from "../../testing/log-fixtures";
 import { logIndex, term } from "../../testing/lone-member";
 import type { Entry, SnapshotHead } from "../types";
-import { lacks } from "./divergence";
+import { logLacksEntry } from "./divergence";
 import type { RaftLog } from "./raft-log";
 
 const ENTRIES = createLog([1, 1, 2, 2, 3]);
@@ -47,7 +47,7 @@ describe("RaftLog", () => {
     expect(log.contains(idAt(ENTRIES, 2))).toBe(false);
     expect(() => log.termAt(logIndex(2))).toThrow("known only within the log");
     const lacksAt = (index: number) =>
-      [1, 2, 3].map((one) => lacks(log, { term: term(one), index: logIndex(index) }));
+      [1, 2, 3].map((one) => logLacksEntry(log, { term: term(one), index: logIndex(index) }));
     expect([lacksAt(2), lacksAt(3)]).toEqual([
       [false, false, true],
       [true, false, true],

@@ -190,7 +190,7 @@ export class RaftLog {
     this.#termRuns.truncateFrom(index);
     this.#sizes.truncateFrom(index);
     this.#configurationEntries.truncatedFrom(index);
-    this.#fetched.forget();
+    this.#fetched.clear();
     this.#persistence.truncateFrom(index);
   }
 
@@ -215,7 +215,7 @@ export class RaftLog {
     this.#cache = new EntryCache((index + 1) as LogIndex, chain);
     this.#sizes.compactTo(Infinity as LogIndex);
     this.#configurationEntries.restartedAfter(index);
-    this.#fetched.forget();
+    this.#fetched.clear();
     this.#commit = index;
   }
 
@@ -268,7 +268,7 @@ export class RaftLog {
 
   /** Drops fetched entries, because no follower needs them any more. */
   forgetFetched(): void {
-    this.#fetched.forget();
+    this.#fetched.clear();
   }
 
   /**

@@ -10,9 +10,9 @@ describe("the election timer of a restarted member", () => {
     const options = { electionTimeoutTicks: 10, ...(silentTicks === undefined ? {} : { initialLeaderlessTicks: silentTicks }) };
     const timer = new ElectionTimer(options, { prng: seededPrng(1) });
     let ticks = 0;
-    for (; timer.sticky; ticks += 1) timer.tick();
+    for (; timer.isLeaderSticky; ticks += 1) timer.tick();
     expect(ticks).toBe(refusingTicks);
     timer.onLeaderContact();
-    expect(timer.sticky).toBe(true);
+    expect(timer.isLeaderSticky).toBe(true);
   });
 });

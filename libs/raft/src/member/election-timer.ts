@@ -28,7 +28,7 @@ export class ElectionTimer {
    * True if a leader was heard within the minimum timeout. The member then refuses votes and pre-votes (thesis §6.4.1,
    * §4.2.3).
    */
-  get sticky(): boolean {
+  get isLeaderSticky(): boolean {
     return this.#hasLeaderContact && this.#ticksSinceLeaderContact < this.#minimumTicks;
   }
 
@@ -49,7 +49,7 @@ export class ElectionTimer {
   }
 
   /** There is no leader any more: it resigned, or a message showed a newer term. */
-  leaderGone(): void {
+  onLeaderLost(): void {
     this.#hasLeaderContact = false;
   }
 

@@ -2,7 +2,7 @@ import { invariant, type Prng } from "@quorate/base";
 import { isVoter } from "@quorate/quorum";
 import type { ChainHash } from "../chain-hash";
 import type { LogRestart, RaftEffect } from "../effect";
-import { Contradiction, lacks } from "../log/divergence";
+import { StaleCandidateGuard, logLacksEntry } from "../log/divergence";
 import { RaftLog } from "../log/raft-log";
 import type { Message } from "../message";
 import type { RaftOptions } from "../options";
@@ -12,7 +12,7 @@ import type { RaftStart } from "../start";
 import type { Configuration, EntryId, HardState, LogIndex, MemberId, Term } from "../types";
 import { Witness } from "./witness";
 import { ElectionTimer } from "./election-timer";
-import { Repair } from "./repair";
+import { RepairMode } from "./repair";
 import { LeadershipTransfer } from "./transfer";
 
 /** For how many election timeouts a candidate that lacks a committed entry is held back. A running majority needs one or two to elect a leader. */
@@ -25,8 +25,8 @@ export class RaftMember {
   readonly log: RaftLog;
   readonly timer: ElectionTimer;
   readonly transfer: LeadershipTransfer;
-  readonly repair: Repair;
-  readonly contradiction: Contradiction;
+  readonly repair: RepairMode;
+  readonly staleCandidateGuard: StaleCandidateGuard;
   readonly witness: Witness;
   /** False while the applied state is corrupt or being replaced. The member then doesn't campaign. */
   isStateIntact: boolean;
@@ -56,7 +56,7 @@ export class RaftMember {
     this.chainHash = dependencies.chainHash;
     this.timer = new ElectionTimer(options, dependencies);
     this.transfer = new LeadershipTransfer(options.electionTimeoutTicks, {
-      ended: (effect) => this.emit(effect),
+      onEnded: (effect) => this.emit(effect),
     });
     this.#persistence = new Persistence(last, start.hardState);
     this.#outbox = new Outbox({ persistence: this.#persistence });
@@ -66,8 +66,8 @@ export class RaftMember {
       fetchBytesMax: options.appendBytesMax,
     };
     this.log = new RaftLog(logOptions, start, { persistence: this.#persistence });
-    this.repair = new Repair(start.repairUntil, start.applied);
-    this.contradiction = new Contradiction(STALE_CANDIDATE_TIMEOUTS * options.electionTimeoutTicks);
+    this.repair = new RepairMode(start.repairUntil, start.applied);
+    this.staleCandidateGuard = new StaleCandidateGuard(STALE_CANDIDATE_TIMEOUTS * options.electionTimeoutTicks);
     this.witness = new Witness(options, this);
     this.isStateIntact = start.applied >= start.compacted.index;
     this.#term = start.hardState.term;
@@ -148,7 +148,7 @@ export class RaftMember {
    * would refuse its vote, so this member must not lead by a claim either.
    */
   get lacksCommitted(): boolean {
-    return this.#missingCommitted !== undefined && lacks(this.log, this.#missingCommitted);
+    return this.#missingCommitted !== undefined && logLacksEntry(this.log, this.#missingCommitted);
   }
 
   /** Whether this member may claim the witness. It must be able to serve at once if it led. Otherwise its claim would only lock out the other half. */
@@ -181,12 +181,12 @@ export class RaftMember {
   }
 
   /** The log is known to match that of the current leader up to this index. 0 after a restart. */
-  get agreed(): LogIndex {
+  get leaderMatch(): LogIndex {
     return this.#leaderMatch;
   }
 
   /** Records that the current leader's log matches this member's up to `index`. */
-  agreesUpTo(index: LogIndex): void {
+  advanceLeaderMatch(index: LogIndex): void {
     this.#leaderMatch = Math.max(this.#leaderMatch, index) as LogIndex;
   }
 
@@ -215,7 +215,7 @@ export class RaftMember {
    */
   learnCommitted(id: EntryId): void {
     if (id.index > this.log.commit && this.log.contains(id)) this.log.commitTo(id.index);
-    if (id.index > (this.#missingCommitted?.index ?? 0) && lacks(this.log, id)) this.#missingCommitted = id;
+    if (id.index > (this.#missingCommitted?.index ?? 0) && logLacksEntry(this.log, id)) this.#missingCommitted = id;
   }
 
   truncateFrom(index: LogIndex, chainBefore: number): void {
@@ -250,7 +250,7 @@ export class RaftMember {
     // After a restart of the log, its new start may not be durable yet.
     if (!this.repair.active || log.durable < log.compacted.index) return;
     const last = { term: log.termAt(log.durable), index: log.durable };
-    const committed = this.repair.durable(last);
+    const committed = this.repair.onDurable(last);
     if (committed === undefined) return;
     if (committed > log.commit) log.commitTo(committed);
     this.emit({ kind: "repaired", last });

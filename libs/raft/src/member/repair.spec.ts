@@ -33,7 +33,7 @@ describe("a member whose log has lost its end", () => {
     const one = corrupt();
     one.receive(2, { kind: "heartbeat", term: term(2), round: 1, commit: logIndex(0) });
     const id = one.read();
-    expect(one.did("read-failed")).toMatchObject([{ ids: [id], reason: "no-leader" }]);
+    expect(one.effectsOfKind("read-failed")).toMatchObject([{ ids: [id], reason: "no-leader" }]);
   });
 
   it("ends the repair once its disk holds the lost entries again, not before", () => {
@@ -43,7 +43,7 @@ describe("a member whose log has lost its end", () => {
     expect(one.status.repairUntil).toEqual(idAt(whole, 3));
     one.persist();
     expect(one.status.repairUntil).toBeUndefined();
-    expect(one.did("repaired")).toHaveLength(1);
+    expect(one.effectsOfKind("repaired")).toHaveLength(1);
     expect(one.tickUntilCampaign()).toBeLessThan(Infinity);
   });
 
@@ -61,7 +61,7 @@ describe("a member whose log has lost its end", () => {
       expect(one.status.commit).toBe(1);
       one.receive(2, append(leaders, 3, 6, { term: 2, commit: 6 }));
       expect(one.status).toMatchObject({ commit: 6, repairUntil: undefined });
-      expect(one.did("apply").flatMap(({ entries }) => entries)).toEqual(leaders.slice(applied));
+      expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries)).toEqual(leaders.slice(applied));
     });
 
     it.each([

@@ -25,7 +25,7 @@ import { isAtLeastAsUpToDate } from "../log/entry-order";
 import type { EntryId, LogIndex } from "../types";
 
 /** Remembers the newest entry that the log has lost, until the log has reached it again. */
-export class Repair {
+export class RepairMode {
   /** The applied index. Entries up to it were committed, and may be among the lost ones. */
   readonly #applied: LogIndex;
   #until: EntryId | undefined;
@@ -70,7 +70,7 @@ export class Repair {
    *
    * @returns If this ends the repair, the index up to which the log is committed: the applied index. The log has the applied entries again, because every leader of a later term has all committed entries.
    */
-  durable(last: EntryId): LogIndex | undefined {
+  onDurable(last: EntryId): LogIndex | undefined {
     if (this.#until === undefined || !this.permits(last)) return undefined;
     this.#until = undefined;
     invariant(last.index >= this.#applied, "a repaired log holds all applied entries", {

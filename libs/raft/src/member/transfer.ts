@@ -18,9 +18,9 @@ export class LeadershipTransfer {
   readonly #onEnded: (effect: RaftEffect) => void;
   #current: TransferInProgress | undefined;
 
-  constructor(timeoutTicks: number, dependencies: { readonly ended: (effect: RaftEffect) => void }) {
+  constructor(timeoutTicks: number, dependencies: { readonly onEnded: (effect: RaftEffect) => void }) {
     this.#timeoutTicks = timeoutTicks;
-    this.#onEnded = dependencies.ended;
+    this.#onEnded = dependencies.onEnded;
   }
 
   /** The transfer target, while a transfer is in progress. */

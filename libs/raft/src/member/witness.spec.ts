@@ -6,7 +6,7 @@ const SEEDS = Array.from({ length: 30 }, (_, at) => at + 1);
 const RENEWAL = { kind: "switch", voters: [toMemberId(1), toMemberId(2)] } as const;
 
 const pauseAt = (cluster: TimedCluster, ...members: number[]) =>
-  cluster.ticksUntil(() => members.some((member) => cluster.writes(member)));
+  cluster.ticksUntil(() => members.some((member) => cluster.tryWrite(member)));
 const untilRenewalIsDue = (cluster: TimedCluster) =>
   cluster.ticksUntil(() => cluster.status(1).witness!.isRenewalDue);
 
@@ -37,16 +37,16 @@ describe("while all voters live", () => {
     const cluster = new TimedCluster(2);
     cluster.storeTicks = Infinity;
     cluster.advance(100);
-    expect([cluster.writes(1), cluster.status(1).witness?.object]).toEqual([true, "unknown"]);
+    expect([cluster.tryWrite(1), cluster.status(1).witness?.object]).toEqual([true, "unknown"]);
   });
 
   it("a short silence and a slow sync leave nobody out", () => {
     const cluster = new TimedCluster(2);
-    cluster.isCut = () => true;
+    cluster.isPartitioned = () => true;
     cluster.advance(9);
-    cluster.isCut = () => false;
+    cluster.isPartitioned = () => false;
     cluster.stalled.add(2);
-    expect(cluster.writes(1)).toBe(false);
+    expect(cluster.tryWrite(1)).toBe(false);
     cluster.advance(29);
     expect(cluster.store.claims.size).toBe(0);
   });
@@ -125,7 +125,7 @@ describe.each([
     ["to the leader", [far]],
   ])("leave only the first serving after a cut %s", (_, muted) => {
     const cluster = start(15);
-    cluster.isCut = (from, to) => muted.some((half) => half.includes(from) && !half.includes(to));
+    cluster.isPartitioned = (from, to) => muted.some((half) => half.includes(from) && !half.includes(to));
     expect(pauseAt(cluster, ...far)).toBe(Infinity);
     expect(pauseAt(cluster, ...near)).toBe(0);
   });
@@ -160,7 +160,7 @@ describe.each([
     it("leave only the first serving after a cut", () => {
       const winners = SEEDS.map((seed) => {
         const cluster = prepared(seed);
-        cluster.isCut = (from, to) => near.includes(from) !== near.includes(to);
+        cluster.isPartitioned = (from, to) => near.includes(from) !== near.includes(to);
         cluster.advance(40);
         return cluster.store.claims.get("o1")?.join();
       });
@@ -171,7 +171,7 @@ describe.each([
   it.each(["unreachable", "missing"])("both stop in a cut if the object is %s", (fault) => {
     const cluster = start(fault === "missing" ? 0 : Infinity);
     cluster.store.objects.clear();
-    cluster.isCut = (from, to) => near.includes(from) !== near.includes(to);
+    cluster.isPartitioned = (from, to) => near.includes(from) !== near.includes(to);
     cluster.advance(21);
     expect(cluster.status(1).leader).toBeUndefined();
     expect(pauseAt(cluster, ...near, ...far)).toBe(Infinity);
@@ -219,8 +219,8 @@ describe("a member leaves the object to the other one", () => {
     const cluster = new TimedCluster(2);
     if (fault === "is held") cluster.member(1).failNextEntry();
     else cluster.stalled.add(1);
-    cluster.writes(1);
-    cluster.isCut = () => true;
+    cluster.tryWrite(1);
+    cluster.isPartitioned = () => true;
     cluster.member(2).crash();
     cluster.advance(200);
     cluster.member(2).start();
@@ -240,10 +240,10 @@ describe("a member leaves the object to the other one", () => {
 
   it("if that one knows a committed entry which its own disk has forgotten", () => {
     const cluster = new TimedCluster(2);
-    cluster.writes(1);
-    cluster.member(2).crash(cluster.member(2).disk.settled);
+    cluster.tryWrite(1);
+    cluster.member(2).crash(cluster.member(2).disk.durableCommit);
     cluster.member(2).disk.lose(1, false);
-    cluster.isCut = (from) => from === 2;
+    cluster.isPartitioned = (from) => from === 2;
     cluster.storeTicks = Infinity;
     cluster.advance(30);
     cluster.member(2).start();
@@ -286,9 +286,9 @@ describe("a member that serves alone", () => {
     const cluster = new TimedCluster(2);
     const waits = [0, 0, 0, 0, 0, 0, 700].map((calmTicks) => {
       cluster.advance(calmTicks);
-      cluster.isCut = () => true;
+      cluster.isPartitioned = () => true;
       pauseAt(cluster, 1);
-      cluster.isCut = () => false;
+      cluster.isPartitioned = () => false;
       const wait = untilRenewalIsDue(cluster);
       cluster.change(1, RENEWAL);
       return wait;
@@ -306,7 +306,7 @@ describe("a member that serves alone", () => {
   it("doesn't use its claim once it has heard of a committed entry that it lacks", () => {
     const cluster = alone();
     const { term, last } = cluster.status(1);
-    cluster.member(1).crash(cluster.member(1).disk.settled);
+    cluster.member(1).crash(cluster.member(1).disk.durableCommit);
     cluster.member(1).disk.lose(1, false);
     cluster.member(1).start();
     cluster.step(1, {
@@ -347,8 +347,8 @@ describe("a claim", () => {
       const cluster = new TimedCluster(4);
       cluster.store.claims.set("o1", half.map(toMemberId));
       cluster.advance(100);
-      cluster.isCut = () => true;
-      expect([cluster.writes(1), cluster.status(1).witness?.object]).toEqual([false, "missing"]);
+      cluster.isPartitioned = () => true;
+      expect([cluster.tryWrite(1), cluster.status(1).witness?.object]).toEqual([false, "missing"]);
     },
   );
 });

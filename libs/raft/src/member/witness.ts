@@ -16,7 +16,7 @@ import { invariant } from "@quorate/base";
 import { includesMajority, isHalf, isVoter, type Claims } from "@quorate/quorum";
 import type { RaftEffect } from "../effect";
 import type { RaftOptions } from "../options";
-import type { Configuration, MemberId, ObjectState } from "../types";
+import type { Configuration, MemberId, WitnessObjectState } from "../types";
 
 /** The longest time, in election timeouts, for which other members let a leader claim first. It also applies until the store's latency is known. */
 const HEAD_START_TIMEOUTS = 2;
@@ -32,7 +32,7 @@ const RENEWAL_TIMEOUTS = { first: 5, max: 60 };
 /** What this member knows about a witness object of the applied configuration. Its times are ticks. */
 interface TrackedObject {
   readonly voters: readonly MemberId[];
-  state: ObjectState["kind"];
+  state: WitnessObjectState["kind"];
   lastRequestAt: number;
   nextClaimAt: number;
 }
@@ -97,7 +97,7 @@ export class Witness {
     return Math.min(max, first * 2 ** (this.#recentClaims.count - 1)) * this.options.electionTimeoutTicks;
   }
 
-  stateOf(witnessKey: string): ObjectState["kind"] {
+  stateOf(witnessKey: string): WitnessObjectState["kind"] {
     const { state } = this.#objects.get(witnessKey)!;
     return state !== "missing" && this.#claims.has(witnessKey) ? "claimed" : state;
   }
@@ -120,7 +120,7 @@ export class Witness {
     this.#leaderSeenAt = this.#now;
   }
 
-  stops(): void {
+  markStopping(): void {
     this.#stoppingUntil = this.#now + STOP_TIMEOUTS * this.options.electionTimeoutTicks;
   }
 
@@ -187,7 +187,7 @@ export class Witness {
    * @returns True if the response brings a claim that was not known.
    * @throws {InvariantError} The store has confirmed two halves, so both may have committed entries.
    */
-  handleResponse(witnessKey: string, state: ObjectState): boolean {
+  handleResponse(witnessKey: string, state: WitnessObjectState): boolean {
     const tracked = this.#objects.get(witnessKey);
     if (tracked === undefined) return false;
     const confirmed = this.#claims.get(witnessKey);

@@ -17,7 +17,7 @@ describe("Commands (§8)", () => {
   it("are taken only by the leader", () => {
     const one = new LoneMember();
     const id = one.propose("x");
-    expect(one.did("proposal-refused")).toMatchObject([{ id, reason: "not-leader" }]);
+    expect(one.effectsOfKind("proposal-refused")).toMatchObject([{ id, reason: "not-leader" }]);
     expect(one.status.last.index).toBe(0);
   });
 
@@ -25,24 +25,24 @@ describe("Commands (§8)", () => {
     const one = established();
     one.propose("x", 2);
     one.propose("y", 0);
-    expect(one.did("proposal-refused").map(({ reason }) => reason)).toEqual(["wrong-term", "wrong-term"]);
+    expect(one.effectsOfKind("proposal-refused").map(({ reason }) => reason)).toEqual(["wrong-term", "wrong-term"]);
     expect(one.status.last.index).toBe(1);
   });
 
   it("get an index from the leader and are applied there, which is the response to the client", () => {
     const one = established();
     const id = one.propose("x");
-    expect(one.did("proposed")).toMatchObject([{ id, index: 2, term: 1 }]);
+    expect(one.effectsOfKind("proposed")).toMatchObject([{ id, index: 2, term: 1 }]);
     one.acknowledge(2, 2);
-    expect(one.did("apply").flatMap(({ entries }) => entries)).toMatchObject([{ index: 2, term: 1 }]);
+    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries)).toMatchObject([{ index: 2, term: 1 }]);
   });
 
   it("are refused while too many are uncommitted, and a refused command is never executed", () => {
     const one = new LoneMember({ uncommittedBytesMax: 200 });
     one.elect(2);
     for (let times = 0; times < 5; times += 1) one.propose("x".repeat(60));
-    expect(one.did("proposal-refused").map(({ reason }) => reason)).toContain("overloaded");
-    expect(one.did("proposed").length + one.did("proposal-refused").length).toBe(5);
+    expect(one.effectsOfKind("proposal-refused").map(({ reason }) => reason)).toContain("overloaded");
+    expect(one.effectsOfKind("proposed").length + one.effectsOfKind("proposal-refused").length).toBe(5);
   });
 });
 
@@ -54,11 +54,11 @@ describe("Reads (§8)", () => {
     const id = one.read();
     one.tick();
     one.receive(2, respond(2, one.sent("heartbeat").at(-1)!.message.round));
-    expect(one.did("read-ready")).toEqual([]);
+    expect(one.effectsOfKind("read-ready")).toEqual([]);
     one.acknowledge(2, 2);
     one.tick();
     one.receive(2, respond(2, one.sent("heartbeat").at(-1)!.message.round));
-    expect(one.did("read-ready")).toMatchObject([{ ids: [id], index: 2 }]);
+    expect(one.effectsOfKind("read-ready")).toMatchObject([{ ids: [id], index: 2 }]);
   });
 
   it("wait until a majority has answered a round that was sent after the read arrived (second measure)", () => {
@@ -70,9 +70,9 @@ describe("Reads (§8)", () => {
     const after = one.sent("heartbeat")[0]!.message.round;
     expect(after).toBeGreaterThan(before);
     one.receive(2, respond(1, before));
-    expect(one.did("read-ready")).toEqual([]);
+    expect(one.effectsOfKind("read-ready")).toEqual([]);
     one.receive(2, respond(1, after));
-    expect(one.did("read-ready")).toMatchObject([{ ids: [id], index: 1 }]);
+    expect(one.effectsOfKind("read-ready")).toMatchObject([{ ids: [id], index: 1 }]);
   });
 
   it("get the commit index of their arrival, not of their confirmation", () => {
@@ -82,21 +82,21 @@ describe("Reads (§8)", () => {
     one.propose("x");
     one.acknowledge(2, 2, 0);
     one.receive(3, respond(1, round));
-    expect(one.did("read-ready")).toMatchObject([{ index: 1 }]);
+    expect(one.effectsOfKind("read-ready")).toMatchObject([{ index: 1 }]);
   });
 
   it("fail when the leader is deposed", () => {
     const one = established();
     const id = one.read();
     one.receive(3, { kind: "heartbeat-response", term: term(2), round: 0, needsSnapshot: false });
-    expect(one.did("read-failed")).toMatchObject([{ ids: [id], reason: "leader-changed" }]);
-    expect(one.did("read-ready")).toEqual([]);
+    expect(one.effectsOfKind("read-failed")).toMatchObject([{ ids: [id], reason: "leader-changed" }]);
+    expect(one.effectsOfKind("read-ready")).toEqual([]);
   });
 
   it("need no confirmation if the leader is the only voter", () => {
     const one = new LoneMember({ voters: 1 });
     one.elect();
     const id = one.read();
-    expect(one.did("read-ready")).toMatchObject([{ ids: [id], index: 1 }]);
+    expect(one.effectsOfKind("read-ready")).toMatchObject([{ ids: [id], index: 1 }]);
   });
 });

@@ -13,7 +13,7 @@ describe("Terms (§5.1; figure 2, all servers)", () => {
     "a %s that sees a newer term enters it and becomes a follower",
     (role) => {
       const one = new LoneMember();
-      if (role === "candidate") one.stand(2);
+      if (role === "candidate") one.becomeCandidate(2);
       if (role === "leader") one.elect(2);
       expect(one.status.role).toBe(role);
       one.receive(3, heartbeat(7));
@@ -41,7 +41,7 @@ describe("Terms (§5.1; figure 2, all servers)", () => {
     const one = new LoneMember({ terms: [1] });
     one.defersWrites = true;
     one.receive(2, heartbeat(4));
-    expect(one.did("send")).toEqual([]);
+    expect(one.effectsOfKind("send")).toEqual([]);
     one.persist();
     expect(one.sent("heartbeat-response")).toMatchObject([{ message: { term: 4 } }]);
   });
@@ -74,7 +74,7 @@ describe("Starting elections (§5.2; figure 2, followers and candidates)", () =>
 
   it("a follower without a leader campaigns: enters the next term, votes for itself, and asks all others", () => {
     const one = new LoneMember({ terms: [1, 2], voters: 5 });
-    one.stand(2, 3);
+    one.becomeCandidate(2, 3);
     expect(one.status).toMatchObject({ role: "candidate", term: 3, vote: member(1) });
     const last = idAt(createLog([1, 2]), 2);
     expect(one.sent("vote")).toEqual(
@@ -121,7 +121,7 @@ describe("Ending elections (§5.2; figure 2, candidates)", () => {
     [7, [2, 3, 4], "leader"],
   ] as const)("of %i voters, with its own vote and those of %j: %s", (voters, granted, role) => {
     const one = new LoneMember({ voters });
-    one.stand(2, 3, 4, 5, 6, 7);
+    one.becomeCandidate(2, 3, 4, 5, 6, 7);
     for (const voter of granted) one.receive(voter, { kind: "vote-response", term: term(1), granted: true });
     expect(one.status.role).toBe(role);
   });
@@ -137,27 +137,27 @@ describe("Ending elections (§5.2; figure 2, candidates)", () => {
 
   it("a majority of refusals ends a candidacy, and so does a leader of the same term", () => {
     const refused = new LoneMember();
-    refused.stand(2);
+    refused.becomeCandidate(2);
     for (const voter of [2, 3])
       refused.receive(voter, { kind: "vote-response", term: term(1), granted: false });
     expect(refused.status.role).toBe("follower");
 
     const beaten = new LoneMember();
-    beaten.stand(2);
+    beaten.becomeCandidate(2);
     beaten.receive(3, append([], 0, 0, { term: 1, commit: 0 }));
     expect(beaten.status).toMatchObject({ role: "follower", leader: member(3), term: 1, vote: member(1) });
   });
 
   it("a candidate ignores a leader of an older term", () => {
     const one = new LoneMember({ terms: [1, 2] });
-    one.stand(2);
+    one.becomeCandidate(2);
     one.receive(3, append(createLog([1]), 0, 1, { term: 2, commit: 0 }));
     expect(one.status).toMatchObject({ role: "candidate", term: 3 });
   });
 
   it("if nobody wins, the next election begins after a timeout, in the next term", () => {
     const one = new LoneMember();
-    one.stand(2);
+    one.becomeCandidate(2);
     one.tick(20);
     one.preVote(3, true);
     expect(one.status).toMatchObject({ role: "candidate", term: 2 });
@@ -201,8 +201,8 @@ describe("Granting votes (§5.2, §5.4.1; figure 2, RequestVote 1 and 2)", () =>
     one.clear();
     one.defersWrites = true;
     one.receive(2, vote(1));
-    expect(one.did("persist")).toMatchObject([{ hardState: { term: 1, vote: member(2) } }]);
-    expect(one.did("send")).toEqual([]);
+    expect(one.effectsOfKind("persist")).toMatchObject([{ hardState: { term: 1, vote: member(2) } }]);
+    expect(one.effectsOfKind("send")).toEqual([]);
     one.persist();
     expect(one.sent("vote-response")).toMatchObject([{ to: 2, message: { granted: true } }]);
   });

@@ -26,7 +26,7 @@ describe.each([
 
   it("to elect a leader", () => {
     const one = new LoneMember({ voters });
-    one.stand(...others);
+    one.becomeCandidate(...others);
     const { term } = one.status;
     const vote = (voter: number) => one.receive(voter, { kind: "vote-response", term, granted: true });
     expect(votersUntil(() => one.status.role === "leader", vote)).toBe(majority);

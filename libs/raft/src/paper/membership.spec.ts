@@ -59,7 +59,7 @@ describe("Joint consensus (§6)", () => {
     one.acknowledge(2, 2);
     one.clear();
     const id = one.change({ kind: "remove", member: member(2) });
-    expect(one.did("proposal-refused")).toMatchObject([{ id, reason: "configuration-pending" }]);
+    expect(one.effectsOfKind("proposal-refused")).toMatchObject([{ id, reason: "configuration-pending" }]);
     one.acknowledge(2, 3);
     expect(one.status.configuration).toMatchObject({ incoming: [1n, 2n, 4n], outgoing: [] });
   });
@@ -82,7 +82,7 @@ describe("Single changes (thesis §4.1, and its later correction)", () => {
     one.change({ kind: "remove", member: member(2) });
     one.acknowledge(2, 2);
     one.change({ kind: "remove", member: member(2) });
-    expect(one.did("proposal-refused").map(({ reason }) => reason)).toEqual([
+    expect(one.effectsOfKind("proposal-refused").map(({ reason }) => reason)).toEqual([
       "configuration-pending",
       "configuration-pending",
     ]);
@@ -90,14 +90,14 @@ describe("Single changes (thesis §4.1, and its later correction)", () => {
     one.apply();
     one.clear();
     one.change({ kind: "remove", member: member(2) });
-    expect(one.did("proposed")).toHaveLength(1);
+    expect(one.effectsOfKind("proposed")).toHaveLength(1);
   });
 
   it("a change is refused before an entry of the leader's own term is committed", () => {
     const one = new LoneMember();
     one.elect(2);
     one.change({ kind: "add-voter", member: member(4) });
-    expect(one.did("proposal-refused")).toMatchObject([{ reason: "not-established" }]);
+    expect(one.effectsOfKind("proposal-refused")).toMatchObject([{ reason: "not-established" }]);
   });
 
   it("no member acts on a change before its commit is durable", () => {
@@ -106,11 +106,11 @@ describe("Single changes (thesis §4.1, and its later correction)", () => {
     one.clear();
     one.defersWrites = true;
     one.acknowledge(2, 2);
-    expect(one.did("persist")).toMatchObject([{ hardState: { commit: 2 } }]);
-    expect(one.did("apply")).toEqual([]);
+    expect(one.effectsOfKind("persist")).toMatchObject([{ hardState: { commit: 2 } }]);
+    expect(one.effectsOfKind("apply")).toEqual([]);
     expect(one.sent("append").filter(({ message }) => message.commit >= 2)).toEqual([]);
     one.persist();
-    expect(one.did("apply")).toHaveLength(1);
+    expect(one.effectsOfKind("apply")).toHaveLength(1);
     expect(one.sent("append").map(({ message }) => message.commit)).toContain(2);
   });
 });
@@ -168,7 +168,7 @@ describe("Removed members (§6, third issue)", () => {
     one.tick(9);
     one.clear();
     one.receive(3, { kind: "vote", term: term(9), last: { term: term(8), index: logIndex(9) }, transfer: false });
-    expect(one.did("send")).toEqual([]);
+    expect(one.effectsOfKind("send")).toEqual([]);
     expect(one.status).toMatchObject({ term: 1, leader: member(2) });
   });
 

@@ -17,7 +17,7 @@ describe("Replicating at the leader (§5.3; figure 2, leaders)", () => {
     one.clear();
     one.defersWrites = true;
     one.propose("x");
-    expect(one.did("persist")).toMatchObject([{ entries: [{ index: 2, term: 1, type: "command" }] }]);
+    expect(one.effectsOfKind("persist")).toMatchObject([{ entries: [{ index: 2, term: 1, type: "command" }] }]);
     expect(
       one.sent("append").map(({ to, message }) => [to, message.previous, message.entries.length]),
     ).toEqual([
@@ -32,7 +32,7 @@ describe("Replicating at the leader (§5.3; figure 2, leaders)", () => {
     const before = one.status.last;
     one.acknowledge(2, 3);
     one.acknowledge(3, 1);
-    expect(one.did("persist").filter(({ truncateFrom }) => truncateFrom !== undefined)).toEqual([]);
+    expect(one.effectsOfKind("persist").filter(({ truncateFrom }) => truncateFrom !== undefined)).toEqual([]);
     expect(one.status.last).toEqual(before);
   });
 
@@ -69,7 +69,7 @@ describe("Replicating at the leader (§5.3; figure 2, leaders)", () => {
     const one = leader({ terms: [1, 1, 2] });
     one.acknowledge(2, 4);
     expect(one.status.commit).toBe(4);
-    expect(one.did("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([
+    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([
       1, 2, 3, 4,
     ]);
   });
@@ -171,7 +171,7 @@ describe("Appending at a follower (§5.3; figure 2, AppendEntries 2 to 5)", () =
   it("a conflicting entry and all after it are removed, those before it stay", () => {
     const one = new LoneMember({ terms: [1, 1, 1, 1] });
     one.receive(2, append(createLog([1, 1, 2]), 1, 3, { term: 2, commit: 0 }));
-    expect(one.did("persist").find(({ entries }) => entries.length > 0)).toMatchObject({
+    expect(one.effectsOfKind("persist").find(({ entries }) => entries.length > 0)).toMatchObject({
       truncateFrom: 3,
       entries: [{ term: 2, index: 3 }],
     });
@@ -181,7 +181,7 @@ describe("Appending at a follower (§5.3; figure 2, AppendEntries 2 to 5)", () =
   it("entries that the follower already has are not written again, and later entries are kept", () => {
     const one = new LoneMember({ terms: [1, 1, 1] });
     one.receive(2, append(createLog([1, 1]), 0, 2, { term: 1, commit: 0 }));
-    expect(one.did("persist")).toEqual([]);
+    expect(one.effectsOfKind("persist")).toEqual([]);
     expect(one.status.last.index).toBe(3);
   });
 
@@ -218,14 +218,14 @@ describe("Applying (§5.3; figure 2, all servers)", () => {
     const one = new LoneMember({ term: 1 });
     one.defersWrites = true;
     one.receive(2, append(createLog([1, 1]), 0, 2, { term: 1, commit: 2 }));
-    expect(one.did("apply")).toEqual([]);
+    expect(one.effectsOfKind("apply")).toEqual([]);
     one.persist();
     one.receive(2, append(createLog([1, 1]), 0, 2, { term: 1, commit: 2 }));
-    expect(one.did("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([1, 2]);
+    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([1, 2]);
   });
 
   it("after a restart, a member applies only entries that its state machine does not hold yet", () => {
     const one = new LoneMember({ terms: [1, 1, 1], commit: 3, applied: 2 });
-    expect(one.did("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([3]);
+    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([3]);
   });
 });

@@ -15,9 +15,9 @@ describe("Compacting the log (§7)", () => {
   it("only entries that are applied durably are removed", () => {
     const one = new LoneMember({ log: bigLog(5003), commit: 5003 });
     expect(one.status.applied).toBe(5003);
-    expect(one.did("compact")).toEqual([]);
+    expect(one.effectsOfKind("compact")).toEqual([]);
     one.step({ kind: "applied-durably", index: logIndex(5002) });
-    expect(one.did("compact")).toMatchObject([{ upTo: 2 }]);
+    expect(one.effectsOfKind("compact")).toMatchObject([{ upTo: 2 }]);
   });
 
   it("the term of the last removed entry stays known, for the consistency check", () => {
@@ -45,7 +45,7 @@ describe("Compacting the log (§7)", () => {
       one.acknowledge(2, 21, round);
       one.acknowledge(3, 5, round);
       one.step({ kind: "applied-durably", index: logIndex(21), stateBytes });
-      expect(one.did("compact")).toMatchObject([{ upTo }]);
+      expect(one.effectsOfKind("compact")).toMatchObject([{ upTo }]);
     },
   );
 
@@ -58,7 +58,7 @@ describe("Receiving a snapshot (figure 13)", () => {
   it("1: a snapshot with an older term is refused, and the response carries the newer term", () => {
     const one = new LoneMember({ term: 3 });
     one.receive(2, offer(2, 5, 1));
-    expect(one.did("fetch-snapshot")).toEqual([]);
+    expect(one.effectsOfKind("fetch-snapshot")).toEqual([]);
     expect(one.sent("heartbeat-response")).toMatchObject([{ message: { term: 3 } }]);
   });
 
@@ -66,15 +66,15 @@ describe("Receiving a snapshot (figure 13)", () => {
     const one = new LoneMember({ term: 2 });
     one.receive(2, offer(2, 5, 1, 1));
     one.receive(2, offer(2, 8, 1, 2));
-    expect(one.did("fetch-snapshot").map(({ transfer }) => transfer)).toEqual([1, 2]);
-    expect(one.did("discard-snapshot")).toMatchObject([{ transfer: 1 }]);
+    expect(one.effectsOfKind("fetch-snapshot").map(({ transfer }) => transfer)).toEqual([1, 2]);
+    expect(one.effectsOfKind("discard-snapshot")).toMatchObject([{ transfer: 1 }]);
     expect(one.status).toMatchObject({ last: { index: 0 }, applied: 0 });
   });
 
   it("6: a member whose log holds the snapshot's last entry keeps its log and says that it needs no snapshot", () => {
     const one = new LoneMember({ terms: [1, 1, 1], term: 2 });
     one.receive(2, offer(2, 2, 1));
-    expect(one.did("fetch-snapshot")).toEqual([]);
+    expect(one.effectsOfKind("fetch-snapshot")).toEqual([]);
     expect(one.sent("append-response")).toMatchObject([
       { message: { outcome: { kind: "accepted", match: 2 } } },
     ]);
@@ -86,12 +86,12 @@ describe("Receiving a snapshot (figure 13)", () => {
     one.receive(2, offer(3, 5, 2));
     one.defersWrites = true;
     one.step({ kind: "snapshot-staged", transfer: 1 });
-    expect(one.did("persist").at(-1)).toMatchObject({
+    expect(one.effectsOfKind("persist").at(-1)).toMatchObject({
       restart: { snapshot: { index: 5 }, keepsEntries: false },
     });
-    expect(one.did("install-snapshot")).toEqual([]);
+    expect(one.effectsOfKind("install-snapshot")).toEqual([]);
     one.persist();
-    expect(one.did("install-snapshot")).toMatchObject([{ index: 5 }]);
+    expect(one.effectsOfKind("install-snapshot")).toMatchObject([{ index: 5 }]);
     one.step({ kind: "snapshot-installed", index: logIndex(5) });
     expect(one.status).toMatchObject({ last: { term: 2, index: 5 }, commit: 5, applied: 5, compacted: 5 });
   });
@@ -107,7 +107,7 @@ describe("Receiving a snapshot (figure 13)", () => {
   it("a snapshot behind the member's commit index changes nothing", () => {
     const one = new LoneMember({ terms: [1, 1, 1], commit: 3 });
     one.receive(2, offer(1, 2, 1));
-    expect(one.did("fetch-snapshot")).toEqual([]);
+    expect(one.effectsOfKind("fetch-snapshot")).toEqual([]);
     expect(one.status).toMatchObject({ last: { index: 3 }, commit: 3, applied: 3 });
   });
 
@@ -133,7 +133,7 @@ describe("Sending a snapshot (§7)", () => {
     const { round } = one.sent("heartbeat")[0]!.message;
     one.clear();
     one.receive(3, { kind: "heartbeat-response", term: term(2), round, needsSnapshot: false });
-    const { to, transfer } = one.did("open-snapshot")[0]!;
+    const { to, transfer } = one.effectsOfKind("open-snapshot")[0]!;
     expect(to).toBe(3n);
     one.step({
       kind: "snapshot-opened",

@@ -1,5 +1,5 @@
 import { invariant } from "@quorate/base";
-import { DivergedError, expectNoConflict } from "../log/divergence";
+import { DivergedError, assertNoConflict } from "../log/divergence";
 import type { AppendMessage, AppendResponse } from "../message";
 import type { Entry, LogIndex } from "../types";
 import type { RaftMember } from "../member/member";
@@ -14,11 +14,11 @@ export type AppendResult = AppendResponse["outcome"] | { readonly kind: "damaged
 export function appendEntries(member: RaftMember, message: AppendMessage): AppendResult {
   const { log } = member;
   const { previous, entries } = message;
-  expectNoConflict(log, previous);
+  assertNoConflict(log, previous);
   // Compacted entries are committed, and committed entries are equal on all members.
   if (previous.index < log.compacted.index) {
     const [first] = entries;
-    if (first !== undefined && hasValidChain(member, message, 0)) expectNoConflict(log, first);
+    if (first !== undefined && hasValidChain(member, message, 0)) assertNoConflict(log, first);
     return { kind: "accepted", match: log.commit };
   }
   if (!log.contains(previous)) {
@@ -33,7 +33,7 @@ export function appendEntries(member: RaftMember, message: AppendMessage): Appen
   if (!hasValidChain(member, message, firstNew)) return { kind: "damaged" };
   const first = entries[firstNew];
   if (first !== undefined && first.index <= log.lastIndex) {
-    expectNoConflict(log, first, true);
+    assertNoConflict(log, first, true);
     member.truncateFrom(first.index, entries[firstNew - 1]?.chain ?? message.previousChain);
   }
   for (let position = firstNew; position < entries.length; position += 1) log.append(entries[position]!);

@@ -23,7 +23,7 @@ describe("a campaign", () => {
 
   it("counts the first response of each voter", () => {
     const one = new LoneMember();
-    one.stand(2);
+    one.becomeCandidate(2);
     one.receive(2, { ...VOTE, granted: false });
     one.receive(2, VOTE);
     expect(one.status.role).toBe("candidate");
@@ -31,7 +31,7 @@ describe("a campaign", () => {
 
   it("ends when the members change", () => {
     const one = new LoneMember();
-    one.stand(2);
+    one.becomeCandidate(2);
     one.step({ kind: "applied", index: logIndex(0), configuration: one.status.configuration });
     expect(one.status.role).toBe("follower");
   });
@@ -63,6 +63,6 @@ describe("a voter", () => {
   it("stores a vote in a term that it has entered before", () => {
     const one = new LoneMember({ term: 1 });
     one.receive(2, { kind: "vote", term: term(1), last: LAST, transfer: true });
-    expect(one.did("persist")).toMatchObject([{ hardState: { vote: 2n } }]);
+    expect(one.effectsOfKind("persist")).toMatchObject([{ hardState: { vote: 2n } }]);
   });
 });

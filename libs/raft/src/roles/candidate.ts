@@ -3,7 +3,7 @@ import type { Message } from "../message";
 import { NO_RETENTION } from "../snapshot/log-compaction";
 import type { MemberId, Term } from "../types";
 import type { RaftMember } from "../member/member";
-import { countsUnsure, takeTail } from "./last-resort";
+import { mayCountUnsureVotes, appendLogTail } from "./last-resort";
 import type { RoleBehaviour, Transitions } from "./role-behaviour";
 
 type VoteValue = boolean | "unsure";
@@ -69,9 +69,9 @@ export class CandidateRole implements RoleBehaviour {
     switch (message.kind) {
       case "pre-vote-response": {
         if (this.role !== "pre-candidate") return;
-        const { log, contradiction: staleCandidateGuard, term } = this.#member;
+        const { log, staleCandidateGuard, term } = this.#member;
         if (message.tail !== undefined) {
-          takeTail(this.#member, message.tail);
+          appendLogTail(this.#member, message.tail);
           // The new entries may have changed the voters.
           if (!this.#member.mayCampaign) return this.#transitions.follow(term, undefined);
         }
@@ -161,8 +161,8 @@ export class CandidateRole implements RoleBehaviour {
     const vote = this.#votes.get(voter);
     if (vote !== "unsure") return vote;
     const { configuration } = this.#member;
-    if (countsUnsure(configuration, (other) => this.#votes.get(other) === true)) return true;
-    return countsUnsure(configuration, (other) => (this.#votes.get(other) ?? true) === true)
+    if (mayCountUnsureVotes(configuration, (other) => this.#votes.get(other) === true)) return true;
+    return mayCountUnsureVotes(configuration, (other) => (this.#votes.get(other) ?? true) === true)
       ? undefined
       : false;
   }

@@ -150,20 +150,20 @@ export class FollowerRole implements RoleBehaviour {
 
   #onSnapshotOffer(from: MemberId, message: InstallSnapshotMessage): void {
     this.#onLeaderMessage(from);
-    const match = this.#incomingSnapshot.offered(from, message);
+    const match = this.#incomingSnapshot.handleOffer(from, message);
     if (match !== undefined) this.#accept(from, message.round, match);
   }
 
   #accept(leader: MemberId, round: number, match: LogIndex): void {
     const { term } = this.#member;
-    this.#member.agreesUpTo(match);
+    this.#member.advanceLeaderMatch(match);
     const outcome = { kind: "accepted", match } as const;
     this.#member.sendWhenDurable(leader, { kind: "append-response", term, round, outcome }, match);
   }
 
   #heartbeat(from: MemberId, message: Heartbeat): void {
     this.#onLeaderMessage(from);
-    const { log, term, repair, agreed: leaderMatch } = this.#member;
+    const { log, term, repair, leaderMatch } = this.#member;
     // The commit index in a heartbeat never exceeds what this member has acknowledged in this term, before or after a
     // restart. If the log ends before it, the log has lost entries.
     const lost = { term, index: message.commit };

@@ -15,7 +15,7 @@
  * voters before it. After A, B and C have removed C, an entry that B has lost may still have been committed by B and C without A. The voter
  * can't tell whether its vote will count: the change may be among the entries that it has lost.
  */
-import { meetsEveryQuorum } from "@quorate/quorum";
+import { intersectsEveryQuorum } from "@quorate/quorum";
 import { isJoint } from "../configuration/change";
 import type { RaftMember } from "../member/member";
 import type { AppendMessage } from "../message";
@@ -45,7 +45,7 @@ export function logTailForCandidate(member: RaftMember, last: EntryId): AppendMe
 }
 
 /** Appends a voter's tail, if the log still ends where the tail begins. */
-export function takeTail(member: RaftMember, tail: AppendMessage): void {
+export function appendLogTail(member: RaftMember, tail: AppendMessage): void {
   const { log, readAhead } = member;
   if (tail.previous.index !== log.lastIndex || tail.previousChain !== log.lastChain) return;
   // A member that is blocked at an entry can't apply a further change of the voters. With it in its log, it might never campaign again.
@@ -64,6 +64,6 @@ export function isUnsureAbout(member: RaftMember, last: EntryId): boolean {
  *
  * @param vouches Whether a voter has granted its vote in full.
  */
-export function countsUnsure(configuration: Configuration, vouches: (voter: MemberId) => boolean): boolean {
-  return isJoint(configuration) && meetsEveryQuorum(configuration, vouches);
+export function mayCountUnsureVotes(configuration: Configuration, vouches: (voter: MemberId) => boolean): boolean {
+  return isJoint(configuration) && intersectsEveryQuorum(configuration, vouches);
 }

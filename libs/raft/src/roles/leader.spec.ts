@@ -60,14 +60,14 @@ describe("a leader", () => {
     one.change({ kind: "remove", member: member(removed) });
     one.step({ kind: "transfer-leadership", id: 9, to: member(3) });
     one.acknowledge(2, 5);
-    expect(one.did("transfer-ended").map(({ outcome }) => outcome)).toEqual(outcomes);
+    expect(one.effectsOfKind("transfer-ended").map(({ outcome }) => outcome)).toEqual(outcomes);
   });
 
   it("reports that another member has won its transfer", () => {
     const one = leader();
     one.step({ kind: "transfer-leadership", id: 9, to: member(3) });
     one.receive(2, { kind: "heartbeat", term: term(3), round: 1, commit: logIndex(0) });
-    expect(one.did("transfer-ended")).toMatchObject([{ outcome: "another-leader" }]);
+    expect(one.effectsOfKind("transfer-ended")).toMatchObject([{ outcome: "another-leader" }]);
   });
 
   it("commits what the remaining voters have, once it has removed one", () => {
@@ -86,7 +86,7 @@ describe("a leader that sends a snapshot", () => {
   function sending(index = 3): { one: LoneMember; transfer: number } {
     const one = leader();
     beat(one, 3, true);
-    const { transfer } = one.did("open-snapshot")[0]!;
+    const { transfer } = one.effectsOfKind("open-snapshot")[0]!;
     const view = { term: term(1), index: logIndex(index), configuration: one.status.configuration };
     one.step({ kind: "snapshot-opened", to: member(3), transfer, at: view });
     one.clear();
@@ -100,8 +100,8 @@ describe("a leader that sends a snapshot", () => {
     const { one, transfer } = sending();
     one.step({ kind: "snapshot-closed", to: member(3), transfer: transfer - earlier });
     beat(one, 3, true);
-    expect(one.did("open-snapshot").filter((open) => open.transfer !== transfer)).toHaveLength(opened);
-    expect([one.did("open-snapshot").length, one.did("close-snapshot")]).toEqual([opened, []]);
+    expect(one.effectsOfKind("open-snapshot").filter((open) => open.transfer !== transfer)).toHaveLength(opened);
+    expect([one.effectsOfKind("open-snapshot").length, one.effectsOfKind("close-snapshot")]).toEqual([opened, []]);
   });
 
   it("gives up a view that its log no longer continues", () => {
@@ -109,13 +109,13 @@ describe("a leader that sends a snapshot", () => {
     one.step({ kind: "compacted", at: { term: term(1), index: logIndex(3) }, chain: createLog([1, 1, 1])[2]!.chain });
     beat(one, 3, true);
     beat(one, 3, true);
-    expect([one.sent("install-snapshot"), one.did("close-snapshot")]).toMatchObject([[], [{ transfer }]]);
+    expect([one.sent("install-snapshot"), one.effectsOfKind("close-snapshot")]).toMatchObject([[], [{ transfer }]]);
   });
 
   it("keeps four times as much log for the receiver, and asks for each compaction once", () => {
     const compactions = (one: LoneMember): number[] => {
       for (let times = 0; times < 2; times += 1) one.step({ kind: "applied-durably", index: logIndex(4) });
-      return one.did("compact").map(({ upTo }) => upTo);
+      return one.effectsOfKind("compact").map(({ upTo }) => upTo);
     };
     const { one } = sending();
     expect([compactions(one), compactions(leader())]).toEqual([[], [4]]);

@@ -26,13 +26,13 @@ import type { RefusalReason, TransferOutcome } from "../effect";
 import type { AppendResponse, Message } from "../message";
 import { ReadIndexQueue } from "../read-index";
 import type { LogRetention } from "../snapshot/log-compaction";
-import { neededFrom, OutgoingSnapshots } from "../snapshot/outgoing-snapshots";
+import { retentionForPeer, OutgoingSnapshots } from "../snapshot/outgoing-snapshots";
 import type { PeerStatus } from "../status";
 import { Rounds } from "../tracker/rounds";
 import { Tracker } from "../tracker/tracker";
 import type { Configuration, Entry, EntryType, LogIndex, MemberId, StateView, Term } from "../types";
 import type { RaftMember } from "../member/member";
-import { WitnessKeeper } from "./witness-keeper";
+import { LeaderWitnessPolicy } from "./witness-keeper";
 import { replicate } from "./replicate";
 import type { ProposalType, RoleBehaviour, Transitions } from "./role-behaviour";
 
@@ -42,7 +42,7 @@ const STALLED_TICKS = 3;
 /** The behaviour of a member during one term in which it leads. */
 export class LeaderRole implements RoleBehaviour {
   readonly role = "leader";
-  keeper: WitnessKeeper | undefined;
+  witnessPolicy: LeaderWitnessPolicy | undefined;
   readonly #member: RaftMember;
   readonly #transitions: Transitions;
   readonly #tracker: Tracker;
@@ -115,8 +115,8 @@ export class LeaderRole implements RoleBehaviour {
     this.#tracker.tick(this.#tick);
     if (this.#member.log.commit < this.#member.log.lastIndex) this.#ticksWithoutCommit += 1;
     const hasQuorum = this.#rounds.sentSince(this.#tracker.quorumActiveRound(), this.#quorumWindowStart);
-    this.keeper?.tick(hasQuorum);
-    if (!hasQuorum && this.keeper?.awaitsClaim !== true) {
+    this.witnessPolicy?.tick(hasQuorum);
+    if (!hasQuorum && this.witnessPolicy?.awaitsClaim !== true) {
       return this.#transitions.follow(this.#member.term, undefined); // check-quorum (thesis §6.2)
     }
     this.#ticksSinceHeartbeat += 1;
@@ -178,7 +178,7 @@ export class LeaderRole implements RoleBehaviour {
     const leaveAt = this.#tick + options.electionTimeoutTicks;
     this.#tracker.reconfigure(configuration, next, this.#rounds.current, leaveAt);
     this.#ensureWitnessPolicy();
-    this.keeper?.reconfigured();
+    this.witnessPolicy?.reconfigured();
     if (!this.#member.isVoter) return this.#resign();
     if (transfer.to !== undefined && !isVoter(configuration, transfer.to)) transfer.end("not-a-voter");
     this.#advanceCommit();
@@ -186,13 +186,13 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   claimConfirmed(): void {
-    this.keeper?.claimIfNeeded();
+    this.witnessPolicy?.claimIfNeeded();
     this.#advanceCommit();
     this.#confirmReads();
   }
 
   read(id: number): void {
-    if (!this.#reads.addOwn(id)) this.#member.failReads([id], "overloaded");
+    if (!this.#reads.addLocal(id)) this.#member.failReads([id], "overloaded");
   }
 
   persisted(): void {
@@ -204,7 +204,7 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   restarted(member: MemberId): void {
-    this.keeper?.restarted(member);
+    this.witnessPolicy?.restarted(member);
     this.#tracker.peer(member)?.restarted((this.#member.log.lastIndex + 1) as LogIndex);
   }
 
@@ -213,9 +213,9 @@ export class LeaderRole implements RoleBehaviour {
     if (isJoint(this.#member.configuration) && this.#mayReconfigure) {
       this.#append("configuration", EMPTY_BYTES); // ends the joint configuration as soon as possible
     }
-    if (this.keeper?.needsProof === true && this.#mayReconfigure && this.#member.transfer.to === undefined)
-      this.keeper.proofAppended(this.#append("empty", EMPTY_BYTES).index);
-    const startsReadRound = this.#established && this.#reads.waiting;
+    if (this.witnessPolicy?.needsBarrier === true && this.#mayReconfigure && this.#member.transfer.to === undefined)
+      this.witnessPolicy.barrierAppended(this.#append("empty", EMPTY_BYTES).index);
+    const startsReadRound = this.#established && this.#reads.needsRound;
     if (startsReadRound || this.#heartbeatDue) {
       const round = this.#rounds.begin(this.#tick);
       if (startsReadRound) this.#reads.begin(round, this.#member.log.commit);
@@ -228,7 +228,7 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   leave(): void {
-    const { own: local, peers } = this.#reads.drain();
+    const { local, peers } = this.#reads.drain();
     this.#member.failReads(local, "leader-changed");
     for (const read of peers) this.#respondToRead(read.member, read.id, undefined);
     this.#member.log.forgetFetched();
@@ -253,13 +253,13 @@ export class LeaderRole implements RoleBehaviour {
    * need a snapshot.
    */
   get logRetention(): LogRetention {
-    let retention: LogRetention = { index: this.#member.log.durable, bySnapshot: false };
+    let retention: LogRetention = { index: this.#member.log.durable, isForSnapshot: false };
     for (const peer of this.#tracker.peers.values()) {
       if (!this.#rounds.sentSince(peer.ackedRound, this.#quorumWindowStart)) continue;
-      const needed = neededFrom(peer);
+      const needed = retentionForPeer(peer);
       retention = {
         index: Math.min(retention.index, needed.index) as LogIndex,
-        bySnapshot: retention.bySnapshot || needed.bySnapshot,
+        isForSnapshot: retention.isForSnapshot || needed.isForSnapshot,
       };
     }
     return retention;
@@ -267,7 +267,7 @@ export class LeaderRole implements RoleBehaviour {
 
   #ensureWitnessPolicy(): void {
     if (!this.#member.witness.wasInUse) return;
-    this.keeper ??= new WitnessKeeper({
+    this.witnessPolicy ??= new LeaderWitnessPolicy({
       member: this.#member,
       matchOf: (voter) => {
         const { state, match } = this.#tracker.peer(voter)!.progress;
@@ -403,7 +403,7 @@ export class LeaderRole implements RoleBehaviour {
     const confirmed = this.#reads.confirm(this.#tracker.quorumRound());
     if (confirmed === undefined) return;
     const { index, reads } = confirmed;
-    if (reads.own.length > 0) this.#member.emit({ kind: "read-ready", ids: reads.own, index });
+    if (reads.local.length > 0) this.#member.emit({ kind: "read-ready", ids: reads.local, index });
     for (const read of reads.peers) this.#respondToRead(read.member, read.id, index);
   }
 

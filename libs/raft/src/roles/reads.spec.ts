@@ -18,7 +18,7 @@ describe("reads at a follower", () => {
     const ids = [one.read(), one.read(), one.read()];
     expect(one.status.pendingReads).toBe(2);
     one.receive(3, { ...HEARTBEAT, term: term(2) });
-    expect(one.did("read-failed")).toMatchObject([
+    expect(one.effectsOfKind("read-failed")).toMatchObject([
       { ids: ids.slice(2), reason: "overloaded" },
       { ids: ids.slice(0, 2), reason: "leader-changed" },
     ]);
@@ -31,7 +31,7 @@ describe("reads at a follower", () => {
     const { id } = one.sent("read-index")[0]!.message;
     respond(one, id + 1, 1);
     respond(one, id, undefined);
-    expect([one.did("read-ready"), one.did("read-failed")]).toMatchObject([
+    expect([one.effectsOfKind("read-ready"), one.effectsOfKind("read-failed")]).toMatchObject([
       [],
       [{ ids, reason: "leader-changed" }],
     ]);
@@ -54,7 +54,7 @@ describe("reads at a leader", () => {
 describe("a member that doesn't lead", () => {
   function candidate(): LoneMember {
     const one = new LoneMember();
-    one.stand(2);
+    one.becomeCandidate(2);
     return one;
   }
 
@@ -73,9 +73,9 @@ describe("a member that doesn't lead", () => {
     const [read, proposal] = [one.read(), one.propose("x")];
     one.step({ kind: "transfer-leadership", id: 9, to: one.status.memberId });
     expect([
-      ...one.did("read-failed"),
-      ...one.did("proposal-refused"),
-      ...one.did("transfer-ended"),
+      ...one.effectsOfKind("read-failed"),
+      ...one.effectsOfKind("proposal-refused"),
+      ...one.effectsOfKind("transfer-ended"),
     ]).toMatchObject([
       { ids: [read], reason: "no-leader" },
       { id: proposal, reason: "not-leader" },

@@ -10,7 +10,7 @@ export function replicate(member: RaftMember, to: MemberId, peer: Peer, round: n
   peer.isPaced = peer.match < member.log.commit || !isVoter(member.configuration, to);
   for (;;) {
     const hasEntries = peer.ready && peer.next <= member.log.lastIndex;
-    if (!hasEntries && !peer.appendDue && !peer.missesCommit(member.log.settledCommit)) return;
+    if (!hasEntries && !peer.appendDue && !peer.needsCommitUpdate(member.log.settledCommit)) return;
     if (!sendAppend(member, to, peer, round, hasEntries)) return;
   }
 }

@@ -2,7 +2,7 @@ import type { Message } from "../message";
 import type { PeerStatus } from "../status";
 import type { LogRetention } from "../snapshot/log-compaction";
 import type { Configuration, EntryType, LogIndex, MemberId, Role, StateView, Term } from "../types";
-import type { WitnessKeeper } from "./witness-keeper";
+import type { LeaderWitnessPolicy } from "./witness-keeper";
 
 /** Entry types that a client of the core may propose. */
 export type ProposalType = Exclude<EntryType, "empty">;
@@ -15,7 +15,7 @@ export interface RoleBehaviour {
   readonly pendingReads: number;
   readonly peers: readonly PeerStatus[];
   /** Decides about claims and renewals of the witness. Only a leader with a witness has one. */
-  readonly keeper?: WitnessKeeper | undefined;
+  readonly witnessPolicy?: LeaderWitnessPolicy | undefined;
 
   /** Called once, after the role has started. From here on, it may change to another role. */
   enter(): void;

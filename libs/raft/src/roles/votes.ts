@@ -11,8 +11,8 @@ type Vote = Extract<Message, { kind: "vote" }>;
  * True if `member` refuses votes because it has a working leader. Otherwise a member that merely can't hear the leader
  * could depose it. A leader refuses votes until check-quorum makes it resign.
  */
-export function isSticky(member: RaftMember, role: RoleBehaviour): boolean {
-  return role.role === "leader" || member.timer.sticky;
+export function isLeaderSticky(member: RaftMember, role: RoleBehaviour): boolean {
+  return role.role === "leader" || member.timer.isLeaderSticky;
 }
 
 /**
@@ -26,7 +26,7 @@ export function respondToPreVote(
   message: PreVote,
 ): void {
   const { log } = member;
-  const mayVote = message.term > member.term && !isSticky(member, role);
+  const mayVote = message.term > member.term && !isLeaderSticky(member, role);
   const granted = mayVote && member.isUpToDate(message.last);
   const unsure = mayVote && isUnsureAbout(member, message.last);
   const tail = mayVote ? logTailForCandidate(member, message.last) : undefined;
@@ -43,7 +43,7 @@ export function respondToPreVote(
 /** Answers a vote request of the current term. A granted or unsure vote is sent once it is durable. */
 export function respondToVote(member: RaftMember, role: RoleBehaviour, from: MemberId, message: Vote): void {
   const isVoteAvailable = member.vote === from || (member.vote === undefined && role.leader === undefined);
-  const mayVote = message.transfer || !isSticky(member, role);
+  const mayVote = message.transfer || !isLeaderSticky(member, role);
   const granted = isVoteAvailable && mayVote && member.isUpToDate(message.last);
   const unsure = isVoteAvailable && mayVote && isUnsureAbout(member, message.last);
   if (granted || unsure) {

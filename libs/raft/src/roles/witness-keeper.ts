@@ -10,7 +10,7 @@ const STORE_TIMEOUTS = 3;
 /** How long check-quorum waits for the response to a claim, in election timeouts. A leader without a quorum commits nothing, so it may stay. */
 const RESPONSE_TIMEOUTS = 1;
 
-export interface WitnessKeeperDependencies {
+export interface LeaderWitnessPolicyDependencies {
   readonly member: RaftMember;
   /** The last entry that another voter holds durably. 0 if that is not known, or if it needs a snapshot. */
   readonly matchOf: (voter: MemberId) => LogIndex;
@@ -19,7 +19,7 @@ export interface WitnessKeeperDependencies {
 }
 
 /** Decides for a leader when it claims a witness object, when it needs a new one, and when a change of the objects is finished. */
-export class WitnessKeeper {
+export class LeaderWitnessPolicy {
   /** The last index of the log at each recent tick, the newest first. */
   readonly #lastIndexes: LogIndex[] = [];
   readonly #stoppingUntil = new Map<MemberId, number>();
@@ -32,14 +32,14 @@ export class WitnessKeeper {
   /** The index of a barrier: an empty entry that this leader has appended after it applied the current voters. Any append with this entry says that their change is committed, and a follower stores that together with the entry. */
   #barrierIndex: LogIndex | undefined;
 
-  constructor(private readonly dependencies: WitnessKeeperDependencies) {
+  constructor(private readonly dependencies: LeaderWitnessPolicyDependencies) {
     const { id, witness } = dependencies.member;
     witness.readSoon();
     if (witness.isStopping) this.#stoppingUntil.set(id, this.#toTicks(STOP_TIMEOUTS));
   }
 
   /** True if the leader should append an empty entry once no change is pending, and pass its index to `barrierAppended`. */
-  get needsProof(): boolean {
+  get needsBarrier(): boolean {
     return this.#barrierIndex === undefined && !isJoint(this.dependencies.member.configuration);
   }
 
@@ -63,7 +63,7 @@ export class WitnessKeeper {
     };
   }
 
-  proofAppended(index: LogIndex): void {
+  barrierAppended(index: LogIndex): void {
     this.#barrierIndex = index;
   }
 
@@ -74,7 +74,7 @@ export class WitnessKeeper {
     this.#ticksKeptUp = 0;
   }
 
-  stops(member: MemberId): void {
+  markStopping(member: MemberId): void {
     this.#stoppingUntil.set(member, this.#now + this.#toTicks(STOP_TIMEOUTS));
     this.claimIfNeeded();
   }

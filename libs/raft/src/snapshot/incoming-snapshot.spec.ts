@@ -44,7 +44,7 @@ describe("a member that is offered a snapshot", () => {
   it("takes the offer of a later term, whatever its number", () => {
     const one = fetching();
     offer(one, 3, 6, 2);
-    expect([one.did("discard-snapshot"), one.did("fetch-snapshot")]).toMatchObject([
+    expect([one.effectsOfKind("discard-snapshot"), one.effectsOfKind("fetch-snapshot")]).toMatchObject([
       [{ transfer: 7 }],
       [{ transfer: 3 }],
     ]);
@@ -56,10 +56,10 @@ describe("a member that is offered a snapshot", () => {
       "only the snapshot at the start",
     );
     stage(one, 6);
-    expect(one.did("install-snapshot")).toEqual([]);
+    expect(one.effectsOfKind("install-snapshot")).toEqual([]);
     stage(one);
     stage(one);
-    expect(one.did("install-snapshot")).toHaveLength(1);
+    expect(one.effectsOfKind("install-snapshot")).toHaveLength(1);
     expect(() => one.step({ kind: "snapshot-installed", index: logIndex(6) })).toThrow(
       "only the snapshot at the start",
     );
@@ -72,33 +72,33 @@ describe("a member that is offered a snapshot", () => {
     one.step({ kind: "snapshot-failed", transfer: 7 });
     stage(one);
     offer(one, 8, 6);
-    expect([needsSnapshot(one), one.did("fetch-snapshot")]).toEqual([false, []]);
+    expect([needsSnapshot(one), one.effectsOfKind("fetch-snapshot")]).toEqual([false, []]);
     one.persist();
-    expect(one.did("install-snapshot")).toHaveLength(1);
+    expect(one.effectsOfKind("install-snapshot")).toHaveLength(1);
   });
 
   it("installs it after a campaign only at the next offer", () => {
     const one = fetching();
     one.tickUntilCampaign();
     stage(one);
-    expect(one.did("install-snapshot")).toEqual([]);
+    expect(one.effectsOfKind("install-snapshot")).toEqual([]);
     offer(one, 8, 6);
-    expect(one.did("install-snapshot")).toMatchObject([{ transfer: 7, index: 5 }]);
+    expect(one.effectsOfKind("install-snapshot")).toMatchObject([{ transfer: 7, index: 5 }]);
   });
 
   it.each([true, false])("discards it when it wins an election, staged: %p", (isStaged) => {
     const one = fetching();
-    one.stand(3);
+    one.becomeCandidate(3);
     if (isStaged) stage(one);
     one.receive(3, { kind: "vote-response", term: term(2), granted: true });
-    expect(one.did("discard-snapshot")).toEqual([{ kind: "discard-snapshot", transfer: 7 }]);
+    expect(one.effectsOfKind("discard-snapshot")).toEqual([{ kind: "discard-snapshot", transfer: 7 }]);
   });
 
   it("discards it if the entries have come meanwhile", () => {
     const one = fetching();
     one.receive(2, append(LOG, 2, 5, { term: 1, commit: 2 }));
     stage(one);
-    expect([one.did("discard-snapshot").length, one.did("install-snapshot")]).toEqual([1, []]);
+    expect([one.effectsOfKind("discard-snapshot").length, one.effectsOfKind("install-snapshot")]).toEqual([1, []]);
   });
 
   it.each([true, false])(
@@ -111,7 +111,7 @@ describe("a member that is offered a snapshot", () => {
       stage(one);
       one.clear();
       offer(one, 8);
-      expect([one.status.compacted, one.status.isStateIntact, one.did("fetch-snapshot")]).toEqual([
+      expect([one.status.compacted, one.status.isStateIntact, one.effectsOfKind("fetch-snapshot")]).toEqual([
         6,
         true,
         [],
@@ -125,7 +125,7 @@ describe("a member that is offered a snapshot", () => {
     one.receive(2, append(LOG, 2, 6, { term: 1, commit: 6 }));
     one.step({ kind: "snapshot-wanted" });
     stage(one);
-    expect([one.status.applied, one.did("install-snapshot"), needsSnapshot(one)]).toEqual([6, [], true]);
+    expect([one.status.applied, one.effectsOfKind("install-snapshot"), needsSnapshot(one)]).toEqual([6, [], true]);
   });
 
   it("compacts a log that contains the snapshot, and keeps its later entries", () => {

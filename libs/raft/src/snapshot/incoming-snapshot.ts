@@ -1,7 +1,7 @@
 import { invariant } from "@quorate/base";
 import type { Applier } from "../applier";
 import type { InstallSnapshotMessage } from "../message";
-import { expectNoConflict } from "../log/divergence";
+import { assertNoConflict } from "../log/divergence";
 import type { RaftMember } from "../member/member";
 import type { Configuration, LogIndex, MemberId, SnapshotHead, Term } from "../types";
 
@@ -82,10 +82,10 @@ export class IncomingSnapshot {
    *
    * @returns `undefined` if the snapshot is needed. Otherwise the index up to which this member has everything, as a response to the offer.
    */
-  offered(from: MemberId, message: InstallSnapshotMessage): LogIndex | undefined {
+  handleOffer(from: MemberId, message: InstallSnapshotMessage): LogIndex | undefined {
     const { log } = this.#member;
     const { snapshot, transfer, term } = message;
-    expectNoConflict(log, snapshot);
+    assertNoConflict(log, snapshot);
     if (this.#keepsState) {
       if (snapshot.index > log.commit && log.contains(snapshot)) log.commitTo(snapshot.index);
       if (snapshot.index <= log.commit) return log.commit;

@@ -7,11 +7,11 @@ export interface LogRetention {
   /** The lowest index after which a reachable member still needs entries. */
   readonly index: LogIndex;
   /** True if a member is being sent a snapshot. Without these entries it would need another one right after it. */
-  readonly bySnapshot: boolean;
+  readonly isForSnapshot: boolean;
 }
 
 /** The retention of a role that knows nothing about the other members: it keeps no entries for them. */
-export const NO_RETENTION: LogRetention = { index: Infinity as LogIndex, bySnapshot: false };
+export const NO_RETENTION: LogRetention = { index: Infinity as LogIndex, isForSnapshot: false };
 
 /** While a snapshot is being sent, the log may grow to this many times its normal limit. */
 const SNAPSHOT_BYTES_FACTOR = 4;
@@ -43,7 +43,7 @@ export class LogCompaction {
     });
     this.#durablyApplied = index;
     const limitByEntries = Math.min(index, retention.index) - options.logKeepEntries;
-    const bytesMax = options.logKeepBytesMax * (retention.bySnapshot ? SNAPSHOT_BYTES_FACTOR : 1);
+    const bytesMax = options.logKeepBytesMax * (retention.isForSnapshot ? SNAPSHOT_BYTES_FACTOR : 1);
     const limitByPeers = Math.max(retention.index, log.firstWithin(stateBytes * RETAINED_FRACTION_OF_STATE) - 1);
     const limitByBytes = Math.min(log.firstWithin(bytesMax) - 1, limitByPeers);
     // In repair mode the applied index may be ahead of the log and of its durable part.

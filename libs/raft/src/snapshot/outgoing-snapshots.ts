@@ -60,9 +60,9 @@ export class OutgoingSnapshots {
 }
 
 /** Returns the index after which `peer` still needs log entries. */
-export function neededFrom(peer: Peer): { readonly index: LogIndex; readonly bySnapshot: boolean } {
+export function retentionForPeer(peer: Peer): { readonly index: LogIndex; readonly isForSnapshot: boolean } {
   const { progress } = peer;
   if (progress.state === "snapshot" && progress.at !== undefined)
-    return { index: progress.at.index, bySnapshot: true };
-  return { index: peer.match, bySnapshot: false };
+    return { index: progress.at.index, isForSnapshot: true };
+  return { index: peer.match, isForSnapshot: false };
 }

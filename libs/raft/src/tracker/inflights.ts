@@ -1,6 +1,6 @@
 import { Deque, invariant } from "@quorate/base";
 import type { LogIndex } from "../types";
-import { Pace } from "./pace";
+import { CongestionWindow } from "./pace";
 
 export interface InflightLimits {
   readonly messagesMax: number;
@@ -12,7 +12,7 @@ interface SentAppend {
   readonly last: LogIndex;
   readonly bytes: number;
   /** The bytes in flight when this append was sent, including its own. */
-  readonly queued: number;
+  readonly bytesInFlight: number;
   readonly tick: number;
 }
 
@@ -20,13 +20,13 @@ interface SentAppend {
 export class Inflights {
   readonly #limits: InflightLimits;
   readonly #sent = new Deque<SentAppend>();
-  readonly pace: Pace;
+  readonly congestionWindow: CongestionWindow;
   #bytes = 0;
   #tick = 0;
 
   constructor(limits: InflightLimits) {
     this.#limits = limits;
-    this.pace = new Pace(limits.pacedBytesMin);
+    this.congestionWindow = new CongestionWindow(limits.pacedBytesMin);
   }
 
   get count(): number {
@@ -37,14 +37,14 @@ export class Inflights {
     return this.#sent.size >= this.#limits.messagesMax || this.#bytes >= this.#limits.bytesMax;
   }
 
-  get fillsLink(): boolean {
-    return this.#bytes >= this.pace.bytes;
+  get isLinkSaturated(): boolean {
+    return this.#bytes >= this.congestionWindow.bytes;
   }
 
   /** True if the link's speed explains why the oldest append has no response yet. */
   get mayStillArrive(): boolean {
     const oldest = this.#sent.peek();
-    return oldest !== undefined && this.#tick - oldest.tick < this.pace.timeoutTicksFor(this.#bytes);
+    return oldest !== undefined && this.#tick - oldest.tick < this.congestionWindow.timeoutTicksFor(this.#bytes);
   }
 
   tick(): void {
@@ -59,7 +59,7 @@ export class Inflights {
   add(last: LogIndex, bytes: number): void {
     invariant(!this.full, "nothing is sent while the window is full");
     this.#bytes += bytes;
-    this.#sent.push({ last, bytes, queued: this.#bytes, tick: this.#tick });
+    this.#sent.push({ last, bytes, bytesInFlight: this.#bytes, tick: this.#tick });
   }
 
   /** The follower has acknowledged everything up to `match`. */
@@ -71,7 +71,7 @@ export class Inflights {
     ) {
       this.#sent.shift();
       this.#bytes -= oldest.bytes;
-      this.pace.recordAck(oldest.queued, this.#tick - oldest.tick);
+      this.congestionWindow.recordAck(oldest.bytesInFlight, this.#tick - oldest.tick);
     }
   }
 }

@@ -12,7 +12,7 @@ const QUEUE_TICKS = 3;
 const RESPONSE_TIMEOUT_TICKS_MAX = 50;
 
 /** The congestion window of the link to one follower: how many bytes may be in flight, judged by the link's measured speed. */
-export class Pace {
+export class CongestionWindow {
   #bytes: number;
   /** The round trip without a queue. It includes the follower's disk. */
   #baseRoundTripTicks = 0;

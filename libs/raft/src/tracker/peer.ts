@@ -90,7 +90,7 @@ export class Peer {
     return (
       progress.state === "replicate" &&
       !progress.inflights.full &&
-      !(this.isPaced && progress.inflights.fillsLink)
+      !(this.isPaced && progress.inflights.isLinkSaturated)
     );
   }
 
@@ -98,7 +98,7 @@ export class Peer {
   get appendBytesMax(): number {
     const progress = this.#progress;
     return this.isPaced && progress.state === "replicate"
-      ? progress.inflights.pace.bytes / PACED_APPENDS
+      ? progress.inflights.congestionWindow.bytes / PACED_APPENDS
       : Infinity;
   }
 
@@ -112,7 +112,7 @@ export class Peer {
   }
 
   /** True if the member must be told a new commit index, even without new entries. */
-  missesCommit(commit: LogIndex): boolean {
+  needsCommitUpdate(commit: LogIndex): boolean {
     return (
       this.#progress.state === "replicate" && Math.min(commit, this.#progress.next - 1) > this.#commitSent
     );

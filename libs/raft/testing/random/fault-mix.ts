@@ -28,15 +28,15 @@ export interface FaultMix {
   readonly midTurnCrash: number;
   readonly stateLoss: number;
   /** The fraction of crashes that lose the end of the log although it was synced. */
-  readonly rot: number;
+  readonly logLoss: number;
   /** The fraction of inputs that tell a member that its leader is gone. */
-  readonly emit: number;
+  readonly leaderLost: number;
   /** The fraction of inputs that make a member fail at its next entry, let it ask for a snapshot, or unblock it. */
   readonly applyFailure: number;
   /** The fraction of membership changes that come with a blocked or corrupt voter, and with a network partition. */
-  readonly upset: number;
+  readonly faultDuringChange: number;
   /** True if disks are corrupted even when the cluster needs them. It may then stall, but must do nothing wrong. */
-  readonly isReckless: boolean;
+  readonly corruptsNeededDisks: boolean;
 }
 
 export function randomFaultMix(prng: Prng): FaultMix {
@@ -58,11 +58,11 @@ export function randomFaultMix(prng: Prng): FaultMix {
     shrinks: randomChance(prng, 0.3),
     midTurnCrash: sometimes(0.5, 1),
     stateLoss: sometimes(0.5, 0.5),
-    rot: sometimes(0.5, 0.5),
-    emit: sometimes(0.5, 0.02),
+    logLoss: sometimes(0.5, 0.5),
+    leaderLost: sometimes(0.5, 0.02),
     applyFailure: sometimes(0.6, 0.02),
-    upset: randomPick(prng, [0, 0.5, 1, 1]),
-    isReckless: randomChance(prng, 0.25),
+    faultDuringChange: randomPick(prng, [0, 0.5, 1, 1]),
+    corruptsNeededDisks: randomChance(prng, 0.25),
   };
 }
 

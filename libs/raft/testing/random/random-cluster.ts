@@ -84,7 +84,7 @@ export class RandomCluster {
   run(steps: number): void {
     while (this.#steps < steps && !this.#failed) this.#randomStep();
     if (!this.#failed) settle(this);
-    this.#failed ||= this.checker.breaches.length > 0;
+    this.#failed ||= this.checker.violations.length > 0;
   }
 
   start(member: SimulatedMember): void {
@@ -96,10 +96,10 @@ export class RandomCluster {
     this.guard(member, () => member.step(...inputs));
   }
 
-  cure(member: SimulatedMember): void {
-    if (!member.isBlocked) return member.cure();
+  unblock(member: SimulatedMember): void {
+    if (!member.isBlocked) return member.unblock();
     if (member.raft.status().isStateIntact) this.checker.resumes(member);
-    this.guard(member, () => member.cure());
+    this.guard(member, () => member.unblock());
   }
 
   arrive(message: InTransit): void {
@@ -120,7 +120,7 @@ export class RandomCluster {
       act();
     } catch (error) {
       if (!(error instanceof InvariantError)) throw error;
-      this.checker.breach("core invariants", `${nameOf(member.id)}: ${error.message}`);
+      this.checker.recordViolation("core invariants", `${nameOf(member.id)}: ${error.message}`);
       this.#failed = true;
       return;
     }
@@ -140,9 +140,9 @@ export class RandomCluster {
       messagesLeft = Math.max(0, messagesLeft - effect.envelopes.length);
     }
     const before = this.checker.committedIndex;
-    this.checker.observed(member, status, effects, this.members);
+    this.checker.checkTurn(member, status, effects, this.members);
     if (this.checker.committedIndex > before) this.occurrences.record("commit");
-    this.#failed ||= this.checker.breaches.length > 0;
+    this.#failed ||= this.checker.violations.length > 0;
   }
 
   /** Performs the next snapshot action, if there is one. */
@@ -161,7 +161,7 @@ export class RandomCluster {
     const { prng, mix } = this;
     if (this.#steps === this.#partitionAtStep) return this.#partition();
     const member = randomPick(prng, this.members);
-    if (this.#steps % 10 === 0 && this.network.isCut && this.crashes.isChanging)
+    if (this.#steps % 10 === 0 && this.network.isPartitioned && this.crashes.isChanging)
       this.members.forEach((each) => this.#recordStateInPartition(each));
     if (this.crashes.isRetired(member) || this.#isSuspended(this.#pausedUntil, member)) return;
     if (!member.running) {
@@ -175,7 +175,7 @@ export class RandomCluster {
     if (randomInteger(prng, 0, 99) < mix.tick) return this.step(member, { kind: "tick" });
     if (randomChance(prng, mix.change)) return this.#change(member);
     if (randomChance(prng, mix.transfer)) return this.operator.transfer(member);
-    if (randomChance(prng, mix.emit)) return this.#reportLeaderLost(member);
+    if (randomChance(prng, mix.leaderLost)) return this.#reportLeaderLost(member);
     if (randomChance(prng, mix.applyFailure)) return this.#blockOrUnblock(member);
     if (this.witness !== undefined && randomChance(prng, 0.1)) return this.witness.randomStep(member);
     const choice = randomInteger(prng, 0, 99);
@@ -193,7 +193,7 @@ export class RandomCluster {
   #change(member: SimulatedMember): void {
     const { prng } = this;
     const { established, configuration } = member.raft.status();
-    if (established && this.#partitionAtStep < this.#steps && randomChance(prng, this.mix.upset)) {
+    if (established && this.#partitionAtStep < this.#steps && randomChance(prng, this.mix.faultDuringChange)) {
       const id = randomPick(prng, configuration.incoming);
       this.#injectFaultDuringChange(this.members.find((each) => each.id === id)!);
     }
@@ -212,7 +212,7 @@ export class RandomCluster {
 
   #blockOrUnblock(member: SimulatedMember): void {
     if (!member.isBlocked) member.failNextEntry();
-    else if (randomChance(this.prng, 0.5)) this.cure(member);
+    else if (randomChance(this.prng, 0.5)) this.unblock(member);
     else this.step(member, { kind: "snapshot-wanted" });
   }
 
@@ -223,7 +223,7 @@ export class RandomCluster {
       else if (choice < 12) member.completeApply();
       else if (choice < 14) member.completeFetch();
       else if (choice < 17) this.snapshotWork(member, !randomChance(this.prng, 0.2));
-      else if (choice < 18 && randomChance(this.prng, 0.1)) member.giveUpViews();
+      else if (choice < 18 && randomChance(this.prng, 0.1)) member.closeAllViews();
       else if (member.raft.status().isStateIntact) this.crashes.syncState(member);
     });
   }
@@ -251,7 +251,7 @@ export class RandomCluster {
 
   #partition(): void {
     const leader = this.members.find((member) => member.running && member.raft.status().role === "leader");
-    this.network.part(
+    this.network.partition(
       this.members.map(({ id }) => id),
       (leader ?? randomPick(this.prng, this.members)).id,
     );
@@ -266,7 +266,7 @@ export class RandomCluster {
   }
 
   /** Ends all pauses and stalls. */
-  release(): void {
+  resumeAll(): void {
     this.#pausedUntil.clear();
     this.#stalledUntil.clear();
   }

@@ -64,7 +64,7 @@ export class RandomCrashes {
       applies: randomInteger(prng, 0, member.applies.size),
     };
     if (counts.writes > 0) occurrences.record("unreported write");
-    member.reachDisk(counts);
+    member.completeUnreported(counts);
     // The state machine's own writes are not synced either, so it restarts at any earlier applied index.
     const durable = Math.min(this.#durablyApplied.get(member.id) ?? 0, member.disk.applied);
     const isLost = durable > 0 && this.#shouldCorrupt(member, lossChance ?? mix.stateLoss);
@@ -73,7 +73,7 @@ export class RandomCrashes {
     this.#durablyApplied.set(member.id, member.disk.applied);
     if (this.#isStateCorrupt(member)) occurrences.record("damaged state");
     const { entries } = member.disk;
-    if (entries.length === 0 || !this.#shouldCorrupt(member, lossChance ?? mix.rot)) return;
+    if (entries.length === 0 || !this.#shouldCorrupt(member, lossChance ?? mix.logLoss)) return;
     occurrences.record("lost entries");
     member.disk.lose(randomInteger(prng, 1, Math.min(entries.length, 20)));
   }
@@ -103,7 +103,7 @@ export class RandomCrashes {
   }
 
   isCorrupt(member: SimulatedMember): boolean {
-    return member.disk.isCut || this.#isStateCorrupt(member);
+    return member.disk.hasLostEntries || this.#isStateCorrupt(member);
   }
 
   #isStateCorrupt({ disk }: SimulatedMember): boolean {
@@ -146,8 +146,8 @@ export class RandomCrashes {
     const { prng, mix } = this.#cluster;
     if (!randomChance(prng, chance)) return false;
     if (this.#canSpare(member)) return true;
-    this.#mayBeStuck ||= mix.isReckless;
-    return mix.isReckless;
+    this.#mayBeStuck ||= mix.corruptsNeededDisks;
+    return mix.corruptsNeededDisks;
   }
 
   /**

@@ -61,7 +61,7 @@ export class RandomNetwork {
     return this.#dropBlocked(messages);
   }
 
-  get isCut(): boolean {
+  get isPartitioned(): boolean {
     return this.#blocked.size > 0;
   }
 
@@ -70,7 +70,7 @@ export class RandomNetwork {
   }
 
   /** Removes all partitions, isolates one member, or blocks some single directions. */
-  part(members: readonly MemberId[], isolated: MemberId): void {
+  partition(members: readonly MemberId[], isolated: MemberId): void {
     this.heal();
     const kind = randomInteger(this.#prng, 0, 2);
     if (kind === 0) return;

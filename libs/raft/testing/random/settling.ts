@@ -14,8 +14,8 @@ export interface SettlingCluster extends OperatedCluster {
   readonly witness: RandomWitness | undefined;
   readonly limits: { readonly tailMax: number };
   start(member: SimulatedMember): void;
-  cure(member: SimulatedMember): void;
-  release(): void;
+  unblock(member: SimulatedMember): void;
+  resumeAll(): void;
   arrive(message: InTransit): void;
   snapshotWork(member: SimulatedMember, succeeds: boolean): boolean;
 }
@@ -35,8 +35,8 @@ const ROUNDS_MAX = 2000;
  */
 export function settle(cluster: SettlingCluster): void {
   cluster.network.heal();
-  cluster.release();
-  for (const member of cluster.members) if (!cluster.failed) cluster.cure(member);
+  cluster.resumeAll();
+  for (const member of cluster.members) if (!cluster.failed) cluster.unblock(member);
   if (cluster.crashes.mayBeStuck) return void runUntilCommit(cluster, cluster.members);
   const stopped = randomMinority(cluster);
   if (stopped.length > 0) {
@@ -46,13 +46,13 @@ export function settle(cluster: SettlingCluster): void {
     const leader = runUntilCommit(cluster, active);
     if (cluster.failed) return;
     if (leader === undefined)
-      return cluster.checker.breach("liveness", `no decision without ${namesOf(stopped)}`);
+      return cluster.checker.recordViolation("liveness", `no decision without ${namesOf(stopped)}`);
     cluster.occurrences.record("decided without a minority");
   }
   const leader = runUntilCommit(cluster, cluster.members);
   if (cluster.failed) return;
   if (leader === undefined)
-    return cluster.checker.breach("liveness", "no decision after all faults have ended");
+    return cluster.checker.recordViolation("liveness", "no decision after all faults have ended");
   expectAgreement(cluster, leader);
   if (cluster.witness !== undefined) return expectEitherHalfDecides(cluster, cluster.witness, leader);
   // A real start loads all uncommitted entries.
@@ -80,7 +80,7 @@ function expectEitherHalfDecides(
     );
   };
   for (let tick = 0; !isFaultTolerant() && !cluster.failed; tick += 1) {
-    if (tick === RENEWAL_TICKS) return checker.breach("liveness", "the witness is never renewed");
+    if (tick === RENEWAL_TICKS) return checker.recordViolation("liveness", "the witness is never renewed");
     for (const member of voters) cluster.step(member, { kind: "tick" });
     witness.renewIfDue(leader);
     drain(cluster, voters, isFaultTolerant);
@@ -91,7 +91,7 @@ function expectEitherHalfDecides(
   while (2 * half.length > incoming.length) half.splice(randomInteger(prng, 0, half.length - 1), 1);
   if (cluster.failed) return;
   if (runUntilCommit(cluster, half) !== undefined) cluster.occurrences.record("decided without a half");
-  else if (!cluster.failed) checker.breach("liveness", `no decision by the half ${namesOf(half)}`);
+  else if (!cluster.failed) checker.recordViolation("liveness", `no decision by the half ${namesOf(half)}`);
 }
 
 /** Checks that members that are all blocked at an entry elect a leader, which they need to decide about the entry. A change may be committed meanwhile. */
@@ -105,7 +105,7 @@ function expectBlockedClusterDecides(cluster: SettlingCluster, leader: Simulated
   for (const member of members) member.crash();
   if (cluster.failed) return;
   if (runUntilCommit(cluster, members) !== undefined) cluster.occurrences.record("decided while all are held");
-  else if (!cluster.failed) cluster.checker.breach("liveness", "no decision while all members are held");
+  else if (!cluster.failed) cluster.checker.recordViolation("liveness", "no decision while all members are held");
 }
 
 /**
@@ -115,7 +115,7 @@ function expectBlockedClusterDecides(cluster: SettlingCluster, leader: Simulated
 function randomMinority(cluster: SettlingCluster): SimulatedMember[] {
   const { prng, members, checker, crashes } = cluster;
   const { index, configuration } = checker.newest;
-  const informedMembers = members.filter((member) => member.disk.settled >= index && !crashes.isRetired(member));
+  const informedMembers = members.filter((member) => member.disk.durableCommit >= index && !crashes.isRetired(member));
   if (crashes.isChanging || !isQuorum(configuration, idsOf(informedMembers))) return [];
   const stopped: SimulatedMember[] = [];
   const voters = members.filter(({ id }) => membersOf(configuration).includes(id));
@@ -141,7 +141,7 @@ function runUntilCommit(cluster: SettlingCluster, active: readonly SimulatedMemb
     for (const member of members) cluster.step(member, { kind: "tick" });
     // Closes views that their receivers don't read, because their logs already start later.
     if (tick === CLOSE_VIEWS_AT_TICK)
-      for (const member of members) cluster.guard(member, () => member.giveUpViews());
+      for (const member of members) cluster.guard(member, () => member.closeAllViews());
     drain(cluster, members);
     const leader = findLeader();
     if (leader === undefined || proposed !== undefined || tick < PROPOSE_AT_TICK) continue;
@@ -161,7 +161,7 @@ function drain(cluster: SettlingCluster, members: readonly SimulatedMember[], is
     if (!worked) return;
   }
   if (!cluster.failed)
-    cluster.checker.breach("liveness", "members of a healthy cluster send messages forever");
+    cluster.checker.recordViolation("liveness", "members of a healthy cluster send messages forever");
 }
 
 function workOnce(cluster: SettlingCluster, member: SimulatedMember): boolean {
@@ -181,15 +181,15 @@ function workOnce(cluster: SettlingCluster, member: SimulatedMember): boolean {
 function expectAgreement(cluster: SettlingCluster, leader: SimulatedMember): void {
   const { checker } = cluster;
   const { configuration } = leader.raft.status();
-  if (isJoint(configuration)) checker.breach("liveness", "a joint configuration is never left");
+  if (isJoint(configuration)) checker.recordViolation("liveness", "a joint configuration is never left");
   const last = checker.lastCommitted;
   for (const member of cluster.members) {
     if (!membersOf(configuration).includes(member.id)) continue;
     const label = `${nameOf(member.id)} of ${describeConfiguration(configuration)}`;
     if (checker.logOf(member.id).at(-1)?.chain !== last?.chain)
-      checker.breach("liveness", `${label} has another log after all faults have ended`);
+      checker.recordViolation("liveness", `${label} has another log after all faults have ended`);
     if (member.raft.status().applied !== last?.index)
-      checker.breach("liveness", `${label} has not applied everything`);
+      checker.recordViolation("liveness", `${label} has not applied everything`);
   }
 }
 

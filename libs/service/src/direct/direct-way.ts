@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { networkInterfaces } from "node:os";
 import { systemClock, messageOf } from "@quorate/base";
-import { PROCESS_FILES, type Logger } from "@quorate/telemetry";
-import { DirectConnections, isEveryAddress, TcpChannels, type TcpChannelsOptions } from "@quorate/transport";
-import { hasOneReceiver, isReplySubject } from "@quorate/wire";
+import { FILE_DESCRIPTORS, type Logger } from "@quorate/telemetry";
+import { DirectConnections, isWildcardAddress, TcpChannels, type TcpChannelsOptions } from "@quorate/transport";
+import { hasOneReceiver, isAllowedReplySubject } from "@quorate/wire";
 
 const SECRET_BYTES = 24;
 
@@ -41,14 +41,14 @@ export function directLinkAddresses(setting: string, hosts: DirectHosts | undefi
   const [, host, port] = /^(?:(.*):)?(\d+)$/.exec(setting) ?? [];
   const configuredHost = host?.replace(/^\[|\]$/g, "");
   // An address that isn't local reaches this member through NAT or a published port. It is advertised, but can't be bound.
-  const canBind = configuredHost !== undefined && (isEveryAddress(configuredHost) || isOwnAddress(configuredHost));
+  const canBind = configuredHost !== undefined && (isWildcardAddress(configuredHost) || isOwnAddress(configuredHost));
   return {
     listen: {
       host: canBind ? configuredHost : hosts?.listen,
       port: Number(port ?? 0),
       isEncrypted: hosts?.isEncrypted,
     },
-    advertisedHosts: configuredHost === undefined || isEveryAddress(configuredHost) ? hosts?.advertised : [configuredHost],
+    advertisedHosts: configuredHost === undefined || isWildcardAddress(configuredHost) ? hosts?.advertised : [configuredHost],
   };
 }
 
@@ -63,11 +63,11 @@ export function createClientDirectLink(): DirectConnections {
 
 function createDirectConnections(options: TcpChannelsOptions, cannotListen: (error: Error) => void): DirectConnections {
   return new DirectConnections(
-    { hasOneReceiver, acceptsReply: isReplySubject },
+    { hasOneReceiver, acceptsReply: isAllowedReplySubject },
     {
       channels: new TcpChannels(options, {
         cannotListen,
-        admit: (socket) => PROCESS_FILES.admit(socket, "monitoring"),
+        admit: (socket) => FILE_DESCRIPTORS.admit(socket, "monitoring"),
       }),
       clock: systemClock,
       randomSecret: () => randomBytes(SECRET_BYTES).toString("base64url"),

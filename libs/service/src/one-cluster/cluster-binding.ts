@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, hexId, type Clock, type Timer, onBeat } from "@quorate/base";
+import { EMPTY_BYTES, hexId, type Clock, type Timer, setAlignedTimer } from "@quorate/base";
 import { remedyText } from "@quorate/lifecycle";
 import { hasOutlived, isSameCluster, supersedes, type ClusterIdentity, type Lineage } from "@quorate/lineage";
 import { tryDecode } from "@quorate/protocol";
@@ -100,7 +100,7 @@ export class ClusterBinding implements ClusterScope {
           resolve();
           poll();
         };
-        timer = isChoosing ? clock.setTimer(CHOOSING_ROUND_MS, endRound) : onBeat(clock, WATCHING_ROUND_MS, endRound);
+        timer = isChoosing ? clock.setTimer(CHOOSING_ROUND_MS, endRound) : setAlignedTimer(clock, WATCHING_ROUND_MS, endRound);
       };
       poll();
     });

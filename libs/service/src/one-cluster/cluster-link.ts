@@ -38,7 +38,7 @@ const LEADER_SUBJECT = /^q\.[^.]+\.leader$/;
  * @param directLink Its messages need no cluster header, because only a message with the header can open a direct connection. So a put costs nothing extra.
  */
 export function withinCluster(scope: ClusterScope, isNode: boolean, directLink?: DirectLinkProvider): DirectLinkProvider {
-  return combineDirectLinks(directLink, { join: (link) => new ClusterLink(link, scope, isNode) });
+  return combineDirectLinks(directLink, { wrap: (link) => new ClusterLink(link, scope, isNode) });
 }
 
 export function identityText({ clusterId, mark }: ClusterIdentity): string {

@@ -3,7 +3,7 @@ import type { ClusterIdentity, Lineage } from "@quorate/lineage";
 import { parseClusterName } from "@quorate/protocol";
 import { DirectConnections, type Transport } from "@quorate/transport";
 import { encodeLeaderNotice, hasOneReceiver, Subjects, type LeaderNotice } from "@quorate/wire";
-import { LentBuffer } from "../../../transport/testing/lane";
+import { PoisonedBuffer } from "../../../transport/testing/lane";
 import { MemoryChannels } from "../../../transport/testing/memory-channels";
 import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import { ClusterBinding, type ClusterBindingOptions } from "./cluster-binding";
@@ -24,7 +24,7 @@ class TestProcess {
   readonly #channels = new MemoryChannels({
     ...this.#dependencies,
     faults: this.network.faults,
-    lent: new LentBuffer(),
+    poisonedBuffer: new PoisonedBuffer(),
   });
   #secrets = 0;
 

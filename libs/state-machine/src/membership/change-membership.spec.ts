@@ -1,6 +1,6 @@
 import type { MemberId } from "@quorate/raft";
 import { changeMembership } from "./change-membership";
-import { UNFOUNDED, type ClusterMember, type Membership, type MembershipChange } from "./membership";
+import { EMPTY_MEMBERSHIP, type ClusterMember, type Membership, type MembershipChange } from "./membership";
 import { decodeMembership, encodeMembership } from "./membership-row";
 
 const idOf = (id: number): MemberId => BigInt(id) as MemberId;
@@ -27,7 +27,7 @@ function apply(membership: Membership, ...changes: readonly MembershipChange[]):
   }, membership);
 }
 
-const three = apply(UNFOUNDED, {
+const three = apply(EMPTY_MEMBERSHIP, {
   kind: "found",
   clusterId: 0xcn,
   members: [memberOf(3), memberOf(1), memberOf(2)],
@@ -35,7 +35,7 @@ const three = apply(UNFOUNDED, {
 
 describe("a replicated membership", () => {
   it("begins with the members that the first leader names, ordered by id", () => {
-    expect(three).toMatchObject({ founded: true, clusterId: 0xcn, removed: [] });
+    expect(three).toMatchObject({ isBootstrapped: true, clusterId: 0xcn, removed: [] });
     expect(three.members.map(({ id }) => id)).toEqual([1n, 2n, 3n]);
     expect(three.configuration).toEqual({ incoming: [1n, 2n, 3n], outgoing: [], learners: [] });
   });
@@ -143,7 +143,7 @@ describe("a replicated membership", () => {
     const half = apply(three, { kind: "replace", id: idOf(3), by: memberOf(4) });
     const left = apply(half, { kind: "refound", clusterId: 0xen, member: memberOf(2, "http://now") });
     expect(left).toMatchObject({
-      founded: true,
+      isBootstrapped: true,
       clusterId: 0xen,
       removed: [1n, 3n, 4n],
       configuration: { incoming: [2n], outgoing: [], learners: [] },
@@ -159,13 +159,13 @@ describe("a replicated membership", () => {
     const removed = apply(three, { kind: "remove", id: idOf(2) });
     const refound = { kind: "refound", clusterId: 0xen, member: memberOf(2) } as const;
     expect(apply(removed, refound)).toMatchObject({ members: [memberOf(2)], removed: [1n, 3n] });
-    expect(apply(UNFOUNDED, refound)).toMatchObject({ founded: true, members: [memberOf(2)], removed: [] });
+    expect(apply(EMPTY_MEMBERSHIP, refound)).toMatchObject({ isBootstrapped: true, members: [memberOf(2)], removed: [] });
   });
 
   const withLearner = apply(three, add(4, { learner: true }));
   const withoutThird = apply(three, { kind: "remove", id: idOf(3) });
   const joint = apply(three, { kind: "replace", id: idOf(3), by: memberOf(4) });
-  const one = apply(UNFOUNDED, { kind: "found", clusterId: 1n, members: [memberOf(1)] });
+  const one = apply(EMPTY_MEMBERSHIP, { kind: "found", clusterId: 1n, members: [memberOf(1)] });
 
   it.each<[string, Membership, MembershipChange, string]>([
     ["adds an existing member", three, add(2), "member-exists"],
@@ -208,7 +208,7 @@ describe("a replicated membership", () => {
       { kind: "remove", id: idOf(1) },
       "membership-unsettled",
     ],
-    ["changes members before the founding", UNFOUNDED, add(1), "membership-unsettled"],
+    ["changes members before the founding", EMPTY_MEMBERSHIP, add(1), "membership-unsettled"],
   ])("refuses a request that %s", (_, membership, change, code) => {
     expect(changeMembership(membership, { changeId: nextChange++, change })).toEqual({
       ok: false,

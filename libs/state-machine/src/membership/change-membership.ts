@@ -7,12 +7,12 @@ import {
   type ConfigurationChange,
   type ConfigurationError,
   type MemberId,
-  ADDING,
+  ADD_CHANGE_BY_ROLE,
 } from "@quorate/raft";
 import { assertApplicable, CLUSTER_VERSION_MAX } from "../cluster-version";
 import {
   becomesStandby,
-  owesJump,
+  hasPendingRevisionJump,
   votesWithItsSite,
   standbysOf,
   type ClusterMember,
@@ -60,7 +60,7 @@ function applyChange(membership: Membership, change: MembershipChange): Membersh
   if (change.kind === "found") return bootstrap(membership, change.clusterId, change.members);
   if (change.kind === "refound") return forceNewCluster(membership, change);
   if (change.kind === "recover") return { ok: true, membership: applyRecovery(membership, change) };
-  if (!membership.founded) return failed("membership-unsettled");
+  if (!membership.isBootstrapped) return failed("membership-unsettled");
   switch (change.kind) {
     case "add":
       return add(membership, change);
@@ -103,7 +103,7 @@ function applyChange(membership: Membership, change: MembershipChange): Membersh
       if (change.version <= membership.clusterVersion) return { ok: true, membership };
       return { ok: true, membership: { ...membership, clusterVersion: change.version } };
     case "jump":
-      if (!owesJump(membership)) return { ok: true, membership };
+      if (!hasPendingRevisionJump(membership)) return { ok: true, membership };
       return { ok: true, membership: { ...membership, jumpAbove: undefined } };
     case "leave-joint":
       // Two leaders may both add this entry. The second one has no effect.
@@ -122,13 +122,13 @@ function bootstrap(
   clusterId: bigint,
   members: readonly ClusterMember[],
 ): MembershipResult {
-  if (membership.founded) return { ok: true, membership };
+  if (membership.isBootstrapped) return { ok: true, membership };
   if (members.length === 0) return failed("no-voters-left");
   const sorted = sortedById(members);
   const configuration: Configuration = { incoming: sorted.map(({ id }) => id), outgoing: [], learners: [] };
   return {
     ok: true,
-    membership: { ...membership, founded: true, clusterId, members: sorted, configuration },
+    membership: { ...membership, isBootstrapped: true, clusterId, members: sorted, configuration },
   };
 }
 
@@ -151,7 +151,7 @@ function forceNewCluster(
       ...(jumps && { jumpAbove: membership.jumpAbove ?? 0 }),
       isUnused: undefined,
       interimVoter: undefined,
-      founded: true,
+      isBootstrapped: true,
       clusterId,
       members: [asVoter(survivor)],
       removed: sortedIds([...membership.removed.filter((id) => id !== survivor.id), ...others]),
@@ -172,7 +172,7 @@ function add(
     learner: membership.configuration.learners.length - standbysOf(membership).length < learnersMax,
   };
   if (!isWithinLimit[role]) return failed("too-many-learners");
-  return reconfigure(withMember(membership, member), { kind: ADDING[role], member: member.id });
+  return reconfigure(withMember(membership, member), { kind: ADD_CHANGE_BY_ROLE[role], member: member.id });
 }
 
 function replace(membership: Membership, id: MemberId, by: ClusterMember): MembershipResult {
@@ -283,7 +283,7 @@ function applyRecovery(
   return {
     ...membership,
     ...(mayBeCopy && membership.witness && { witness: { formerObjects: [] } }),
-    founded: true,
+    isBootstrapped: true,
     clusterId,
     isUnused: true,
     interimVoter: shallVote(source) ? undefined : source.id,

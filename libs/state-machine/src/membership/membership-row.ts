@@ -4,8 +4,8 @@ import type { Configuration, MemberId } from "@quorate/raft";
 import type { StateBatch, StateView } from "../columns";
 import { assertApplicable, assertKnownFormat } from "../cluster-version";
 import {
-  owesJump,
-  UNFOUNDED,
+  hasPendingRevisionJump,
+  EMPTY_MEMBERSHIP,
   type ClusterMember,
   type Departure,
   type Membership,
@@ -50,7 +50,7 @@ interface MembershipRow {
  */
 export function loadMembership(view: StateView, clusterVersionMax: number): Membership {
   const row = view.get("meta", MEMBERSHIP_ROW_KEY);
-  if (row === undefined) return UNFOUNDED;
+  if (row === undefined) return EMPTY_MEMBERSHIP;
   const membership = decodeMembership(row);
   assertApplicable(membership.clusterVersion, clusterVersionMax);
   return membership;
@@ -71,7 +71,7 @@ export function encodeMembership(membership: Membership): Uint8Array {
   const { storesVersions } = rulesForVersion(clusterVersion);
   const usualFormat = storesVersions ? FORMAT : FORMAT_WITHOUT_VERSION;
   const row: MembershipRow = {
-    format: owesJump(membership) ? FORMAT_WITH_JUMP : usualFormat,
+    format: hasPendingRevisionJump(membership) ? FORMAT_WITH_JUMP : usualFormat,
     cluster: hexId(clusterId),
     ...(storesVersions && { clusterVersion }),
     members: members.map(
@@ -106,7 +106,7 @@ export function decodeMembership(bytes: Uint8Array): Membership {
   const row = JSON.parse(decodeUtf8(bytes)) as MembershipRow;
   assertKnownFormat("the membership", row.format, FORMAT_WITH_JUMP);
   return {
-    founded: true,
+    isBootstrapped: true,
     clusterId: parseHexId(row.cluster),
     clusterVersion: row.clusterVersion ?? CLUSTER_VERSION_FIRST,
     members: row.members.map(({ replaces, ...member }) => ({

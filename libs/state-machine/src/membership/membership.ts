@@ -36,7 +36,7 @@ export interface Departure {
  */
 export interface Membership {
   /** False until the entry with the initial members is applied. */
-  readonly founded: boolean;
+  readonly isBootstrapped: boolean;
   readonly clusterId: bigint;
   /** Decides by which rules entries are applied. It never falls. See `cluster-version.ts`. */
   readonly clusterVersion: number;
@@ -60,12 +60,12 @@ export interface Membership {
 }
 
 /** True if the member has started at least once. At its first start it publishes its version, and its client URLs if it has any. */
-export function hasRun({ clientUrls, clusterVersionMax }: ClusterMember): boolean {
+export function hasEverStarted({ clientUrls, clusterVersionMax }: ClusterMember): boolean {
   return clientUrls.length > 0 || clusterVersionMax !== undefined;
 }
 
 /** Whether a revision jump is pending. Clients may then know the next revisions from writes that were lost, so the state must not be served. */
-export function owesJump({ jumpAbove }: Membership): boolean {
+export function hasPendingRevisionJump({ jumpAbove }: Membership): boolean {
   return jumpAbove !== undefined;
 }
 
@@ -78,8 +78,8 @@ export interface WitnessSetting {
 }
 
 /** The membership of a store before the cluster is bootstrapped. */
-export const UNFOUNDED: Membership = {
-  founded: false,
+export const EMPTY_MEMBERSHIP: Membership = {
+  isBootstrapped: false,
   clusterId: 0n,
   clusterVersion: CLUSTER_VERSION_FIRST,
   members: [],

@@ -1,7 +1,7 @@
 import type { MemberId } from "@quorate/raft";
-import { foundedMembership } from "../restoring/founding";
+import { bootstrapMembership } from "../restoring/founding";
 import { changeMembership } from "./change-membership";
-import { UNFOUNDED, type Membership, type MembershipChange } from "./membership";
+import { EMPTY_MEMBERSHIP, type Membership, type MembershipChange } from "./membership";
 import { decodeMembership, encodeMembership } from "./membership-row";
 
 const member = (id: bigint) => ({ id: id as MemberId, name: `m${id}`, peerUrls: [], clientUrls: [] });
@@ -18,7 +18,7 @@ function after(from: Membership, ...changes: MembershipChange[]): Membership {
 }
 
 const TWO = after(
-  UNFOUNDED,
+  EMPTY_MEMBERSHIP,
   { kind: "found", clusterId: 7n, members: [a, b] },
   { kind: "raise-version", version: 12 },
 );
@@ -70,7 +70,7 @@ describe("the witness in the membership", () => {
   });
 
   it("leaves a restored cluster nothing, because its original may live", () => {
-    const restored = foundedMembership(PROTECTED, {
+    const restored = bootstrapMembership(PROTECTED, {
       clusterId: 8n,
       members: [a, b],
       seed: 0,

@@ -16,7 +16,7 @@ export const CLUSTER_VERSION_FIRST = 1;
 export const CLUSTER_VERSION_MIN = 12;
 
 /** The behaviour that differs between cluster versions. From {@link CLUSTER_VERSION_MIN} on, all flags are true. */
-export interface Rules {
+export interface ApplyRules {
   /** An alarm CORRUPT refuses writes only if no majority of healthy members is left. Otherwise every such alarm does. */
   readonly toleratesCorruptMinority: boolean;
   /** The membership row holds the versions of the cluster and of its members. The effect hash covers that row. */
@@ -30,7 +30,7 @@ export interface Rules {
 }
 
 /** The rules, indexed by cluster version. They are computed once, because every command needs them. */
-const RULES: readonly Rules[] = Array.from({ length: CLUSTER_VERSION_MIN + 1 }, (_, version) => ({
+const RULES: readonly ApplyRules[] = Array.from({ length: CLUSTER_VERSION_MIN + 1 }, (_, version) => ({
   toleratesCorruptMinority: version >= 2,
   storesVersions: version >= 2,
   limitsResponses: version >= 3,
@@ -38,7 +38,7 @@ const RULES: readonly Rules[] = Array.from({ length: CLUSTER_VERSION_MIN + 1 }, 
   storesSites: version >= 10,
 }));
 
-export function rulesForVersion(clusterVersion: number): Rules {
+export function rulesForVersion(clusterVersion: number): ApplyRules {
   return RULES[Math.min(clusterVersion, CLUSTER_VERSION_MIN)]!;
 }
 

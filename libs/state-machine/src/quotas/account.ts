@@ -4,7 +4,7 @@ import { liveKeyValueBytes, type ReadView, type Revision } from "@quorate/mvcc";
 import { HistoryHistogram } from "./history-marks";
 import { DELETION_TIMESTAMP_BYTES, LAST_STATUS_BYTES } from "./kubernetes-objects";
 import {
-  VERSION_BYTES,
+  VERSION_OVERHEAD_BYTES,
   type Quota,
   type QuotaDefinition,
   type QuotaExceededError,
@@ -12,7 +12,7 @@ import {
 } from "./quota";
 
 /** How a request would change the usage of a prefix. */
-export interface Growth {
+export interface UsageDelta {
   bytes: number;
   keys: number;
   /** Bytes of the keys and values that it puts. */
@@ -25,7 +25,7 @@ const SEEK_ROWS = 10;
 const KEY_BYTES_PER_ROW = 1024;
 
 /** The quota of one prefix or user, with its current usage. */
-export class Account {
+export class QuotaAccount {
   bytes = 0;
   keys = 0;
   /** The peak size of the prefix, measured as the history that deleting all its keys would create. */
@@ -34,7 +34,7 @@ export class Account {
   overdraft = 0;
   readonly history = new HistoryHistogram();
   /** The first key that `bytes` and `keys` don't include yet. `undefined` means that all keys are counted. */
-  uncounted: Uint8Array | undefined;
+  firstUncountedKey: Uint8Array | undefined;
   /** The leases that count against this quota. Only a user with a lease limit has them. */
   leases: Set<LeaseId> | undefined;
 
@@ -52,8 +52,8 @@ export class Account {
       : { prefix: EMPTY_BYTES, user: decodeUtf8(name), limits };
   }
 
-  quota(compactRevision: Revision): Quota {
-    const { bytes, keys, history, leases, uncounted } = this;
+  toQuota(compactRevision: Revision): Quota {
+    const { bytes, keys, history, leases, firstUncountedKey: uncounted } = this;
     const historyBytes = history.bytesAfter(compactRevision);
     const use = { bytes, keys, historyBytes, leases: leases?.size ?? 0, counting: uncounted !== undefined };
     return { ...this.definition, use };
@@ -65,19 +65,19 @@ export class Account {
    * @param before The bytes of the key and its value before the change; 0 if the key didn't exist.
    * @param after The same after the change.
    */
-  resized(key: Uint8Array, before: number, after: number): void {
-    if (this.uncounted !== undefined && compareBytes(key, this.uncounted) >= 0) return;
+  recordResize(key: Uint8Array, before: number, after: number): void {
+    if (this.firstUncountedKey !== undefined && compareBytes(key, this.firstUncountedKey) >= 0) return;
     this.#add(after - before, Math.sign(after) - Math.sign(before));
     const excess = this.bytes - (this.limits.bytes ?? Infinity);
     this.overdraft = Math.max(0, Math.min(this.overdraft + after - before, excess));
   }
 
   /** Resets the counts of a prefix, so that `count` begins again. */
-  uncount(): void {
+  resetCounts(): void {
     this.overdraft = 0;
     this.keys = 0;
     this.bytes = 0;
-    this.uncounted = this.name;
+    this.firstUncountedKey = this.name;
   }
 
   /**
@@ -86,14 +86,14 @@ export class Account {
    * @returns The work in rows, at least 1.
    */
   count(view: ReadView, rowsMax: number): number {
-    using rows = view.scan("latest", this.uncounted!, afterPrefix(this.name));
+    using rows = view.scan("latest", this.firstUncountedKey!, afterPrefix(this.name));
     let work = SEEK_ROWS;
     let row = rows.next();
     for (; row !== undefined && work < SEEK_ROWS + rowsMax; row = rows.next()) {
       this.#add(liveKeyValueBytes(row.key, row.value), 1);
       work += 1 + Math.floor(row.key.length / KEY_BYTES_PER_ROW);
     }
-    this.uncounted = row && copyBytes(row.key);
+    this.firstUncountedKey = row && copyBytes(row.key);
     return work;
   }
 
@@ -103,16 +103,16 @@ export class Account {
    * @param updatesObject Whether the request only updates one Kubernetes object.
    */
   checkLimits(
-    growth: Growth,
+    growth: UsageDelta,
     compactRevision: Revision,
     updatesObject = false,
   ): QuotaExceededError | undefined {
     const { bytes = Infinity, keys = Infinity, historyBytes } = this.limits;
     const exceedsBytes = growth.bytes > 0 && this.bytes + growth.bytes > bytes;
     if (exceedsBytes && !(updatesObject && this.#mayOverdraw(growth.bytes)))
-      return this.exceeded("bytes", this.bytes, growth.bytes);
+      return this.exceededError("bytes", this.bytes, growth.bytes);
     if (growth.keys > 0 && this.keys + growth.keys > keys)
-      return this.exceeded("keys", this.keys, growth.keys);
+      return this.exceededError("keys", this.keys, growth.keys);
     if (historyBytes === undefined) return undefined;
     const history = this.history.bytesAfter(compactRevision);
     if (history < historyBytes) return undefined;
@@ -121,16 +121,16 @@ export class Account {
     const shrinks = -growth.bytes >= (isFarAbove ? growth.written : 1);
     const mayMarkDeletion =
       updatesObject && growth.bytes > 0 && growth.bytes <= DELETION_TIMESTAMP_BYTES && !isFarAbove;
-    return shrinks || mayMarkDeletion ? undefined : this.exceeded("historyBytes", history, growth.written);
+    return shrinks || mayMarkDeletion ? undefined : this.exceededError("historyBytes", history, growth.written);
   }
 
-  exceeded(name: QuotaExceededError["name"], use: number, added: number): QuotaExceededError {
+  exceededError(name: QuotaExceededError["name"], use: number, added: number): QuotaExceededError {
     const { prefix, user } = this.definition;
     return { code: "quota-exceeded", prefix, user, name, limit: this.limits[name]!, use, added };
   }
 
   /** Returns the compact revision that would bring the history down to half of its limit, or `undefined` while less than three quarters of the limit are used. */
-  reliefRevision(compactRevision: Revision): Revision | undefined {
+  suggestCompactRevision(compactRevision: Revision): Revision | undefined {
     const { historyBytes } = this.limits;
     if (historyBytes === undefined || this.history.bytesAfter(compactRevision) < 0.75 * historyBytes)
       return undefined;
@@ -146,6 +146,6 @@ export class Account {
   #add(bytes: number, keys: number): void {
     this.bytes += bytes;
     this.keys += keys;
-    this.peakBytes = Math.max(this.peakBytes, this.bytes + VERSION_BYTES * this.keys);
+    this.peakBytes = Math.max(this.peakBytes, this.bytes + VERSION_OVERHEAD_BYTES * this.keys);
   }
 }

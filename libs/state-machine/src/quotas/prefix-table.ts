@@ -6,12 +6,12 @@ export interface PrefixEntry<Value> {
   readonly name: string;
   readonly value: Value;
   /** The entry of the longest other prefix that contains this one. */
-  readonly outer: PrefixEntry<Value> | undefined;
+  readonly parent: PrefixEntry<Value> | undefined;
 }
 
 interface Entry<Value> extends PrefixEntry<Value> {
   value: Value;
-  outer: Entry<Value> | undefined;
+  parent: Entry<Value> | undefined;
 }
 
 /** Values by prefix, in key order. One binary search finds all prefixes of a key. */
@@ -31,7 +31,7 @@ export class PrefixTable<Value> {
   }
 
   /** Returns the entry of the longest prefix of `key`. Its `parent` chain leads to the shorter ones. */
-  innermost(key: Uint8Array): PrefixEntry<Value> | undefined {
+  longestMatch(key: Uint8Array): PrefixEntry<Value> | undefined {
     const isLong = key.length > QUOTA_PREFIX_BYTES_MAX;
     const name = binaryString(isLong ? key.subarray(0, QUOTA_PREFIX_BYTES_MAX) : key);
     if (this.#lastMatch?.name !== name) this.#lastMatch = { name, entry: this.#longestMatch(name, this.#countUpTo(name)) };
@@ -46,7 +46,7 @@ export class PrefixTable<Value> {
       parent.value = value;
       return;
     }
-    const entry = { name, value, outer: parent };
+    const entry = { name, value, parent };
     this.#lastMatch = undefined;
     this.#relink(index, name, parent, entry);
     this.#entries.splice(index, 0, entry);
@@ -59,7 +59,7 @@ export class PrefixTable<Value> {
     if (entry?.name !== name) return;
     this.#lastMatch = undefined;
     this.#entries.splice(index, 1);
-    this.#relink(index, name, entry, entry.outer);
+    this.#relink(index, name, entry, entry.parent);
   }
 
   /** The values of `first` and of all later prefixes. The table must not change meanwhile. */
@@ -73,14 +73,14 @@ export class PrefixTable<Value> {
   /** Finds the longest prefix of `name`. Each prefix of `name` is also a prefix of the last entry that doesn't sort after it, so only that entry's parents are searched. */
   #longestMatch(name: string, countUpTo: number): Entry<Value> | undefined {
     let entry = countUpTo === 0 ? undefined : this.#entries[countUpTo - 1];
-    while (entry !== undefined && !name.startsWith(entry.name)) entry = entry.outer;
+    while (entry !== undefined && !name.startsWith(entry.name)) entry = entry.parent;
     return entry;
   }
 
   /** Changes the parent of the entries directly inside the prefix `name`. They begin at the index `first`. */
   #relink(first: number, name: string, from: Entry<Value> | undefined, to: Entry<Value> | undefined): void {
     for (let index = first; this.#entries[index]?.name.startsWith(name) === true; index += 1)
-      if (this.#entries[index]!.outer === from) this.#entries[index]!.outer = to;
+      if (this.#entries[index]!.parent === from) this.#entries[index]!.parent = to;
   }
 
   /** The number of entries that are not after `name`. */

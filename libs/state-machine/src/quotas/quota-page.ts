@@ -1,7 +1,7 @@
 import type { AccessControl, Caller } from "@quorate/auth";
 import { afterPrefix, compareBytes, concatBytes, EMPTY_BYTES, equalBytes, utf8 } from "@quorate/base";
 import type { StoreRevisions } from "@quorate/mvcc";
-import type { Account } from "./account";
+import type { QuotaAccount } from "./account";
 import type { PrefixTable } from "./prefix-table";
 import { isLiveQuota, type Quota, type QuotaPage, type QuotaQuery } from "./quota";
 
@@ -12,8 +12,8 @@ const PAGE_BYTES_MAX = 192 * 1024;
 const PAGE_TOKEN_TAGS = { prefix: 1, user: 2 } as const;
 
 export interface Accounts {
-  readonly prefixes: PrefixTable<Account>;
-  readonly users: PrefixTable<Account>;
+  readonly prefixes: PrefixTable<QuotaAccount>;
+  readonly users: PrefixTable<QuotaAccount>;
 }
 
 export interface QuotaRequester {
@@ -32,13 +32,13 @@ export function quotaPage(accounts: Accounts, query: QuotaQuery, requester: Quot
       const next = concatBytes([Uint8Array.of(PAGE_TOKEN_TAGS[account.kind]), account.name]);
       return { revision: revisions.revision, quotas, next };
     }
-    quotas.push(account.quota(revisions.compactRevision));
+    quotas.push(account.toQuota(revisions.compactRevision));
     bytes += account.name.length;
   }
   return { revision: revisions.revision, quotas, next: EMPTY_BYTES };
 }
 
-function* matchingAccounts({ prefixes, users }: Accounts, { prefix, user, from }: QuotaQuery): Generator<Account> {
+function* matchingAccounts({ prefixes, users }: Accounts, { prefix, user, from }: QuotaQuery): Generator<QuotaAccount> {
   const isAll = prefix.length === 0 && user === "";
   const isAtUsers = from[0] === PAGE_TOKEN_TAGS.user;
   const first = from.subarray(1);
@@ -52,7 +52,7 @@ function* matchingAccounts({ prefixes, users }: Accounts, { prefix, user, from }
   else if (userAccount !== undefined) yield userAccount;
 }
 
-function maySee({ access, caller }: QuotaRequester, { kind, name }: Account): boolean {
+function maySee({ access, caller }: QuotaRequester, { kind, name }: QuotaAccount): boolean {
   if (access.checkRoot(caller) === undefined) return true;
   if (kind === "user") return equalBytes(name, utf8(caller?.user ?? ""));
   const range = { key: name, rangeEnd: afterPrefix(name) ?? Uint8Array.of(0) };

@@ -10,7 +10,7 @@ import {
 } from "@quorate/base";
 import { readLease, writeLease, type LeaseId } from "@quorate/lease";
 import type { StateView } from "../columns";
-import { Account } from "./account";
+import { QuotaAccount } from "./account";
 import { QUOTA_LIMIT_NAMES, type QuotaDefinition, type QuotaLimitName } from "./quota";
 
 /*
@@ -28,9 +28,9 @@ const FIXED_NUMBERS = QUOTA_LIMIT_NAMES.length + 5;
 
 export const QUOTA_ROWS = { from: QUOTA_ROW_PREFIX, to: afterPrefix(QUOTA_ROW_PREFIX)! };
 
-export function accountKey({ kind, name }: Account, memory: Allocator): Uint8Array {
+export function accountKey({ kind, name }: QuotaAccount, memory: Allocator): Uint8Array {
   const start = ACCOUNT_ROW_PREFIXES[kind];
-  const key = memory.take(start.length + name.length);
+  const key = memory.allocate(start.length + name.length);
   key.set(start);
   key.set(name, start.length);
   return key;
@@ -42,24 +42,24 @@ export function ownerKey(id: LeaseId): Uint8Array {
   return key;
 }
 
-export function encodeAccount(account: Account, memory: Allocator): Uint8Array {
-  const { limits, history, uncounted } = account;
-  const row = memory.take(8 * (FIXED_NUMBERS + history.numbers.length) + (uncounted?.length ?? 0));
+export function encodeAccount(account: QuotaAccount, memory: Allocator): Uint8Array {
+  const { limits, history, firstUncountedKey: uncounted } = account;
+  const row = memory.allocate(8 * (FIXED_NUMBERS + history.flatBuckets.length) + (uncounted?.length ?? 0));
   let offset = -8;
   for (const name of QUOTA_LIMIT_NAMES) writeUint64(row, (offset += 8), limits[name] ?? 0);
   writeUint64(row, (offset += 8), account.bytes);
   writeUint64(row, (offset += 8), account.keys);
   writeUint64(row, (offset += 8), account.peakBytes);
   writeUint64(row, (offset += 8), account.overdraft);
-  writeUint64(row, (offset += 8), history.numbers.length / 2);
-  for (const number of history.numbers) writeUint64(row, (offset += 8), number);
+  writeUint64(row, (offset += 8), history.flatBuckets.length / 2);
+  for (const number of history.flatBuckets) writeUint64(row, (offset += 8), number);
   if (uncounted !== undefined) row.set(uncounted, offset + 8);
   return row;
 }
 
 /** Loads the accounts of one kind, in the order of their names. Their leases are not loaded yet. */
-export function storedAccounts(view: StateView, kind: Account["kind"]): Account[] {
-  const accounts: Account[] = [];
+export function storedAccounts(view: StateView, kind: QuotaAccount["kind"]): QuotaAccount[] {
+  const accounts: QuotaAccount[] = [];
   const start = ACCOUNT_ROW_PREFIXES[kind];
   using rows = view.scan("meta", start, afterPrefix(start));
   for (let row = rows.next(); row !== undefined; row = rows.next())
@@ -93,7 +93,7 @@ export function storedOwners(view: StateView): (readonly [id: LeaseId, user: Uin
   return owners;
 }
 
-function decodeAccount(kind: Account["kind"], name: Uint8Array, row: Uint8Array): Account {
+function decodeAccount(kind: QuotaAccount["kind"], name: Uint8Array, row: Uint8Array): QuotaAccount {
   let offset = -8;
   const readNumber = (): number => readUint64(row, (offset += 8));
   const limits: { [name in QuotaLimitName]?: number } = {};
@@ -101,12 +101,12 @@ function decodeAccount(kind: Account["kind"], name: Uint8Array, row: Uint8Array)
     const limit = readNumber();
     if (limit > 0) limits[limitName] = limit;
   }
-  const account = new Account(kind, name, limits);
+  const account = new QuotaAccount(kind, name, limits);
   account.bytes = readNumber();
   account.keys = readNumber();
   account.peakBytes = readNumber();
   account.overdraft = readNumber();
-  for (let bucketsLeft = readNumber(); bucketsLeft > 0; bucketsLeft -= 1) account.history.numbers.push(readNumber(), readNumber());
-  if (offset + 8 < row.length) account.uncounted = copyBytes(row.subarray(offset + 8));
+  for (let bucketsLeft = readNumber(); bucketsLeft > 0; bucketsLeft -= 1) account.history.flatBuckets.push(readNumber(), readNumber());
+  if (offset + 8 < row.length) account.firstUncountedKey = copyBytes(row.subarray(offset + 8));
   return account;
 }

@@ -7,7 +7,7 @@ export const QUOTAS_MAX = 20_000;
 export const QUOTA_PREFIX_BYTES_MAX = 1024;
 export const QUOTA_LIMIT_MAX = 2 ** 50;
 /** The bytes that a version in the history counts besides its key and value. It is about the overhead of its rows. */
-export const VERSION_BYTES = 64;
+export const VERSION_OVERHEAD_BYTES = 64;
 /** The default limit of history, as a multiple of the limit of bytes. */
 const HISTORY_PER_BYTE = 4;
 const HISTORY_BYTES_MIN = 16 * 1024;
@@ -90,7 +90,7 @@ export type QuotaError =
   | { readonly code: "too-many-quotas" };
 
 /** Returns the limits with the default for history. */
-export function appliedLimits(limits: QuotaLimits): QuotaLimits {
+export function withDefaultLimits(limits: QuotaLimits): QuotaLimits {
   if (limits.bytes === undefined || limits.historyBytes !== undefined) return limits;
   const historyBytes = Math.max(HISTORY_PER_BYTE * limits.bytes, HISTORY_BYTES_MIN);
   return { ...limits, historyBytes: Math.min(historyBytes, QUOTA_LIMIT_MAX) };

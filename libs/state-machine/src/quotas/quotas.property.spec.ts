@@ -6,7 +6,7 @@ import { leaseCommands } from "../../testing/lease-arbitraries";
 import { listedQuotas } from "../../testing/quota-commands";
 import { StateFixture } from "../../testing/state-fixture";
 import type { Command, CommandOutcome, CommittedEntry } from "../types";
-import { VERSION_BYTES, type QuotaLimits } from "./quota";
+import { VERSION_OVERHEAD_BYTES, type QuotaLimits } from "./quota";
 
 /** Nested prefixes of the keys of the requests, also one without an end. */
 const prefix = fc.constantFrom(
@@ -128,7 +128,7 @@ function noteVersions(model: ReadonlyMap<string, Modelled>, before: Sizes, event
     const key = binaryString(kv.key);
     const bytes = sizes.get(key) ?? 0;
     for (const [name, { versions }] of model)
-      if (bytes > 0 && key.startsWith(name)) versions.push({ revision: main, bytes: bytes + VERSION_BYTES });
+      if (bytes > 0 && key.startsWith(name)) versions.push({ revision: main, bytes: bytes + VERSION_OVERHEAD_BYTES });
     sizes.set(key, kind === "put" ? kv.key.length + kv.value.length : 0);
   }
 }
@@ -154,7 +154,7 @@ describe("quotas under random commands", () => {
     await fc.assert(
       fc.property(logs, fc.iterator(fc.nat(11), { minLength: Infinity }), (commands, choices) => {
         const [state, entries] = play(commands, refusals);
-        const other = new StateFixture({ earlyWritesAfter: 0 });
+        const other = new StateFixture({ bulkDeleteAfterKeys: 0 });
         other.upgrade(4, 0);
         for (let at = 0; at < entries.length;) {
           const choice = choices.next().value as number;

@@ -11,7 +11,7 @@ import { StateRestorer } from "../restoring/state-restorer";
 import { StateMachine } from "../state-machine";
 import type { Command, StateError } from "../types";
 import { QUOTA_LIMIT_MAX, QUOTAS_MAX, type QuotaUse } from "./quota";
-import { COUNTED_ROWS } from "./quotas";
+import { ROWS_PER_COUNT_COMMAND } from "./quotas";
 
 /** A put of `bytes` with the key. */
 const put = (key: string, bytes = key.length): Command & RequestOp => ({
@@ -95,10 +95,10 @@ describe("the quota of a prefix", () => {
   });
 
   it("counts a large prefix in steps, beside writes and across a restart", () => {
-    const keys = 2.5 * COUNTED_ROWS;
+    const keys = 2.5 * ROWS_PER_COUNT_COMMAND;
     const store = new Store(...Array.from({ length: keys }, (_none, at) => put(`/a/${10_000 + at}`, 10)));
     store.run(setQuota("/a/", { keys: 2 * keys }));
-    expect(store.use).toMatchObject({ keys: COUNTED_ROWS, counting: true });
+    expect(store.use).toMatchObject({ keys: ROWS_PER_COUNT_COMMAND, counting: true });
     store.run(put("/a/0", 10), put("/a/9", 10), remove("/a/13990", "/a/14010"), COUNT);
     store.restart();
     expect(store.machine.condition.isCountingQuotas).toBe(true);

@@ -1,16 +1,16 @@
 import type { AuthError, AuthState } from "@quorate/auth";
 import { copyBytes, crc32, EMPTY_BYTES, ScratchMemory, utf8 } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
-import type { KeySizes, ReadView, Revision, StoreRevisions } from "@quorate/mvcc";
+import type { KeySizeListener, ReadView, Revision, StoreRevisions } from "@quorate/mvcc";
 import type { StateBatch, StateView } from "../columns";
-import { Account } from "./account";
+import { QuotaAccount } from "./account";
 import { PrefixTable } from "./prefix-table";
 import {
-  appliedLimits,
+  withDefaultLimits,
   validateQuotaCommand,
   liveQuotaDigest,
   QUOTAS_MAX,
-  VERSION_BYTES,
+  VERSION_OVERHEAD_BYTES,
   type Quota,
   type QuotaCommand,
   type QuotaDefinition,
@@ -22,38 +22,38 @@ import { accountKey, encodeAccount, ownerKey, storedAccounts, storedOwners } fro
 import type { CheckedStore } from "./write-check";
 
 /** How many keys one "count" command counts, which takes some milliseconds. Changing the number needs a new cluster version. */
-export const COUNTED_ROWS = 4000;
+export const ROWS_PER_COUNT_COMMAND = 4000;
 
 /** Scratch memory for the key and the row that are passed to a hash or a batch. */
 const KEY_SCRATCH = new ScratchMemory();
 const ROW_SCRATCH = new ScratchMemory();
 
 /** The quotas and their use. They are replicated state, and all are kept in memory. docs/internals/quotas.md explains them. */
-export class Quotas implements KeySizes {
-  readonly prefixes = new PrefixTable<Account>();
-  readonly users = new PrefixTable<Account>();
+export class Quotas implements KeySizeListener {
+  readonly prefixes = new PrefixTable<QuotaAccount>();
+  readonly users = new PrefixTable<QuotaAccount>();
   /** The sum of `liveQuotaDigest` over all quotas. */
   liveDigest = 0;
   /** A compaction up to this revision would free history in the prefixes that are close to their history limit. It is only advisory, and may differ between members. */
   reliefRevision = 0 as Revision;
-  readonly #owners = new Map<LeaseId, Account>();
-  readonly #counting = new Set<Account>();
+  readonly #owners = new Map<LeaseId, QuotaAccount>();
+  readonly #counting = new Set<QuotaAccount>();
   /** A hash of the changes by the current entry; 0 without any. */
   #entryHash = 0;
   /** The accounts that the current batch has changed. */
-  readonly #changed = new Set<Account>();
+  readonly #changed = new Set<QuotaAccount>();
   readonly #changedOwners = new Set<LeaseId>();
-  readonly #removed = new Set<Account>();
+  readonly #removed = new Set<QuotaAccount>();
 
   constructor(
     view: StateView,
     compactRevision: Revision,
-    private readonly countedRows = COUNTED_ROWS,
+    private readonly countedRows = ROWS_PER_COUNT_COMMAND,
   ) {
     for (const account of [...storedAccounts(view, "prefix"), ...storedAccounts(view, "user")]) {
       this.#tableOf(account).set(account.name, account);
       this.liveDigest += liveQuotaDigest(account.definition);
-      if (account.uncounted !== undefined) this.#counting.add(account);
+      if (account.firstUncountedKey !== undefined) this.#counting.add(account);
       this.#updateCompactionHint(account, compactRevision);
     }
     for (const [id, user] of storedOwners(view)) this.#assignLease(id, this.users.get(user)!);
@@ -85,7 +85,7 @@ export class Quotas implements KeySizes {
     if (command.user !== "" && !auth.users.has(command.user)) return { code: "user-not-found" };
     if (existing === undefined && this.prefixes.size + this.users.size >= QUOTAS_MAX)
       return { code: "too-many-quotas" };
-    return this.#set(existing ?? this.#createAccount(command, store.view), command).quota(store.compactRevision);
+    return this.#set(existing ?? this.#createAccount(command, store.view), command).toQuota(store.compactRevision);
   }
 
   userDeleted(user: string): void {
@@ -93,12 +93,12 @@ export class Quotas implements KeySizes {
     if (account !== undefined) this.#remove(account);
   }
 
-  resized(key: Uint8Array, before: number, after: number, revisions: StoreRevisions): void {
-    for (let entry = this.prefixes.innermost(key); entry !== undefined; entry = entry.outer) {
+  onResize(key: Uint8Array, before: number, after: number, revisions: StoreRevisions): void {
+    for (let entry = this.prefixes.longestMatch(key); entry !== undefined; entry = entry.parent) {
       const account = entry.value;
-      account.resized(key, before, after);
+      account.recordResize(key, before, after);
       if (before > 0)
-        account.history.add((revisions.revision + 1) as Revision, before + VERSION_BYTES, revisions.compactRevision);
+        account.history.add((revisions.revision + 1) as Revision, before + VERSION_OVERHEAD_BYTES, revisions.compactRevision);
       // Hashing the whole row would cost as much as the put.
       const { bytes, keys, overdraft, history } = account;
       let hash = mixHash(this.#entryHash, bytes);
@@ -109,11 +109,11 @@ export class Quotas implements KeySizes {
   }
 
   /** Counts a new lease against its user's quota. Returns the error if the user is at the limit. */
-  takeLease(id: LeaseId, user: string | undefined): QuotaExceededError | undefined {
+  chargeLease(id: LeaseId, user: string | undefined): QuotaExceededError | undefined {
     const account = user === undefined || this.users.size === 0 ? undefined : this.users.get(utf8(user));
     if (account?.limits.leases === undefined) return undefined;
     const use = account.leases?.size ?? 0;
-    if (use >= account.limits.leases) return account.exceeded("leases", use, 1);
+    if (use >= account.limits.leases) return account.exceededError("leases", use, 1);
     this.#assignLease(id, account);
     this.#changedOwners.add(id);
     return undefined;
@@ -150,35 +150,35 @@ export class Quotas implements KeySizes {
     for (const changes of [this.#removed, this.#changed, this.#changedOwners]) changes.clear();
   }
 
-  #tableOf({ kind }: Account): PrefixTable<Account> {
+  #tableOf({ kind }: QuotaAccount): PrefixTable<QuotaAccount> {
     return kind === "prefix" ? this.prefixes : this.users;
   }
 
-  #find({ prefix, user }: QuotaSubject): Account | undefined {
+  #find({ prefix, user }: QuotaSubject): QuotaAccount | undefined {
     return user === "" ? this.prefixes.get(prefix) : this.users.get(utf8(user));
   }
 
-  #createAccount({ prefix, user }: QuotaSubject, view: ReadView): Account {
+  #createAccount({ prefix, user }: QuotaSubject, view: ReadView): QuotaAccount {
     const account =
-      user === "" ? new Account("prefix", copyBytes(prefix), {}) : new Account("user", utf8(user), {});
+      user === "" ? new QuotaAccount("prefix", copyBytes(prefix), {}) : new QuotaAccount("user", utf8(user), {});
     this.#tableOf(account).set(account.name, account);
     if (account.kind === "user") return account;
-    account.uncount();
+    account.resetCounts();
     account.count(view, this.countedRows);
-    if (account.uncounted !== undefined) this.#counting.add(account);
+    if (account.firstUncountedKey !== undefined) this.#counting.add(account);
     return account;
   }
 
-  #set(account: Account, { limits }: Pick<QuotaDefinition, "limits">): Account {
+  #set(account: QuotaAccount, { limits }: Pick<QuotaDefinition, "limits">): QuotaAccount {
     this.liveDigest -= liveQuotaDigest(account.definition);
-    account.limits = appliedLimits(limits);
+    account.limits = withDefaultLimits(limits);
     this.liveDigest += liveQuotaDigest(account.definition);
     if (limits.leases === undefined) for (const id of account.leases ?? []) this.leaseEnded(id);
     this.#rowChanged(account);
     return account;
   }
 
-  #remove(account: Account): void {
+  #remove(account: QuotaAccount): void {
     this.#set(account, { limits: {} });
     this.#tableOf(account).delete(account.name);
     this.#counting.delete(account);
@@ -192,26 +192,26 @@ export class Quotas implements KeySizes {
       if (rowsLeft <= 0 || !this.isCounting) return;
       if (!this.#counting.has(account)) continue;
       rowsLeft -= account.count(view, rowsLeft);
-      if (account.uncounted === undefined) this.#counting.delete(account);
+      if (account.firstUncountedKey === undefined) this.#counting.delete(account);
       this.#rowChanged(account);
     }
   }
 
-  #rowChanged(account: Account): void {
+  #rowChanged(account: QuotaAccount): void {
     this.#entryHash = crc32(encodeAccount(account, ROW_SCRATCH), crc32(accountKey(account, KEY_SCRATCH), this.#entryHash));
     this.#changed.add(account);
   }
 
-  #assignLease(id: LeaseId, account: Account): void {
+  #assignLease(id: LeaseId, account: QuotaAccount): void {
     account.leases ??= new Set();
     account.leases.add(id);
     this.#owners.set(id, account);
   }
 
-  #updateCompactionHint(account: Account, compactRevision: Revision): void {
+  #updateCompactionHint(account: QuotaAccount, compactRevision: Revision): void {
     this.reliefRevision = Math.max(
       this.reliefRevision,
-      account.reliefRevision(compactRevision) ?? 0,
+      account.suggestCompactRevision(compactRevision) ?? 0,
     ) as Revision;
   }
 }

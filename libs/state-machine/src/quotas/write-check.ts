@@ -11,7 +11,7 @@ import {
   type TxnPath,
   type TxnRequest,
 } from "@quorate/mvcc";
-import type { Account, Growth } from "./account";
+import type { QuotaAccount, UsageDelta } from "./account";
 import { isKubernetesObject } from "./kubernetes-objects";
 import type { PrefixTable } from "./prefix-table";
 import type { QuotaExceededError } from "./quota";
@@ -24,16 +24,16 @@ export interface CheckedStore {
 
 /** Checks a put against the quotas of its prefixes, and returns the error of the longest prefix whose limit it exceeds. */
 export function checkPutQuota(
-  prefixes: PrefixTable<Account>,
+  prefixes: PrefixTable<QuotaAccount>,
   store: CheckedStore,
   { key, value, ignoreValue }: PutRequest,
 ): QuotaExceededError | undefined {
-  let entry = prefixes.innermost(key);
+  let entry = prefixes.longestMatch(key);
   if (entry === undefined) return undefined;
   const before = liveKeyValueBytes(key, store.view.get("latest", key));
   const written = ignoreValue ? before : key.length + value.length;
   const growth = { bytes: written - before, keys: before === 0 ? 1 : 0, written };
-  for (; entry !== undefined; entry = entry.outer) {
+  for (; entry !== undefined; entry = entry.parent) {
     const refusal = entry.value.checkLimits(growth, store.compactRevision);
     if (refusal !== undefined) return refusal;
   }
@@ -42,7 +42,7 @@ export function checkPutQuota(
 
 /** Checks a transaction against the quotas. For each prefix, the net effect of the whole transaction counts. Deleted keys are read only if the puts alone exceed a limit. */
 export function checkTxnQuota(
-  prefixes: PrefixTable<Account>,
+  prefixes: PrefixTable<QuotaAccount>,
   store: CheckedStore,
   txn: TxnRequest,
   path: TxnPath,
@@ -81,11 +81,11 @@ interface PutKey {
 
 /** Computes how a transaction changes the usage of each prefix. The result doesn't yet subtract the stored keys in `deletions`. */
 function computeUsageDeltas(
-  prefixes: PrefixTable<Account>,
+  prefixes: PrefixTable<QuotaAccount>,
   view: ReadView,
   txn: TxnRequest,
   path: TxnPath,
-): { readonly growths: ReadonlyMap<Account, Growth>; readonly deletions: readonly KeyRange[] } {
+): { readonly growths: ReadonlyMap<QuotaAccount, UsageDelta>; readonly deletions: readonly KeyRange[] } {
   const puts = new Map<string, PutKey>();
   const deletions: KeyRange[] = [];
   let pathIndex = 0;
@@ -95,7 +95,7 @@ function computeUsageDeltas(
       else if (op.kind === "delete-range") {
         deletions.push(op.request);
         for (const put of puts.values()) if (rangeContains(op.request, put.key)) put.after = 0;
-      } else if (op.kind === "put" && prefixes.innermost(op.request.key) !== undefined) {
+      } else if (op.kind === "put" && prefixes.longestMatch(op.request.key) !== undefined) {
         const { key, value, ignoreValue } = op.request;
         const name = binaryString(key);
         const before = liveKeyValueBytes(key, view.get("latest", key));
@@ -108,10 +108,10 @@ function computeUsageDeltas(
   };
   visitTakenBranch(txn);
 
-  const growths = new Map<Account, Growth>();
+  const growths = new Map<QuotaAccount, UsageDelta>();
   for (const { key, before: stored, after, written } of puts.values()) {
     const before = deletions.some((range) => rangeContains(range, key)) ? 0 : stored;
-    for (let entry = prefixes.innermost(key); entry !== undefined; entry = entry.outer) {
+    for (let entry = prefixes.longestMatch(key); entry !== undefined; entry = entry.parent) {
       const growth = growths.get(entry.value) ?? { bytes: 0, keys: 0, written: 0 };
       growth.bytes += after - before;
       growth.keys += Math.sign(after) - Math.sign(before);

@@ -17,7 +17,7 @@ export interface RestoreBootstrap {
 }
 
 /** Returns the membership of the new cluster. All members vote. Former members count as removed, so they never come back under their ids, and unfinished changes are dropped. */
-export function foundedMembership(
+export function bootstrapMembership(
   former: Membership,
   { clusterId, members, jumpAbove }: RestoreBootstrap,
 ): Membership {
@@ -25,7 +25,7 @@ export function foundedMembership(
   const ids = new Set(members.map(({ id }) => id));
   const formerIds = new Set<MemberId>([...former.removed, ...former.members.map(({ id }) => id)]);
   return {
-    founded: true,
+    isBootstrapped: true,
     clusterId,
     clusterVersion: former.clusterVersion,
     members: sortedMembers,

@@ -129,7 +129,7 @@ export class LoadedState {
       const supersededHash = isStored ? this.#hashAt(kv.key, storedRevision) : currentHashes.get(name);
       const newHash = kind === "put" ? hashOfVersion(kv) : undefined;
       currentHashes.set(name, newHash);
-      this.#hash.changed(main, supersededHash, newHash);
+      this.#hash.recordChange(main, supersededHash, newHash);
     }
   }
 

@@ -57,7 +57,7 @@ export class LoadingHash implements LoadingSums {
   }
 
   /** Records a change at revision `main`, which supersedes one version and creates another. Either hash may be missing. */
-  changed(main: number, supersededHash: number | undefined, newHash: number | undefined): void {
+  recordChange(main: number, supersededHash: number | undefined, newHash: number | undefined): void {
     this.current = (this.current + (newHash ?? 0) - (supersededHash ?? 0)) >>> 0;
     if (supersededHash === undefined) return;
     if (this.#revisions.at(-1)?.main !== main) this.#revisions.push({ main, endedBefore: this.ended });
@@ -65,7 +65,7 @@ export class LoadingHash implements LoadingSums {
   }
 
   /** Removes the hash of a current version, as if that version had never existed. */
-  forgotten(versionHash: number): void {
+  removeVersion(versionHash: number): void {
     this.current = (this.current - versionHash) >>> 0;
   }
 

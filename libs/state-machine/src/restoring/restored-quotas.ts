@@ -1,7 +1,7 @@
 import { ScratchMemory, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { StateBatch } from "../columns";
-import { Account } from "../quotas/account";
+import { QuotaAccount } from "../quotas/account";
 import type { QuotaDefinition } from "../quotas/quota";
 import { accountKey, encodeAccount, storedAccounts } from "../quotas/quota-rows";
 import { STEP_ROWS, type RestoringStore } from "./restoring-store";
@@ -12,9 +12,9 @@ export function* recountQuotas(store: RestoringStore, revision: Revision): Gener
   const rows = new ScratchMemory();
   const batch = store.batch();
   for (const account of storedAccounts(store, "prefix")) {
-    account.uncount();
+    account.resetCounts();
     do yield void account.count(store, STEP_ROWS);
-    while (account.uncounted !== undefined);
+    while (account.firstUncountedKey !== undefined);
     account.history.dropAfter(revision);
     batch.put("meta", accountKey(account, keys), encodeAccount(account, rows));
   }
@@ -22,13 +22,13 @@ export function* recountQuotas(store: RestoringStore, revision: Revision): Gener
 }
 
 /** Stores quotas without their usage. The first leader has their keys counted, as for new quotas. */
-export function storeUncounted(batch: StateBatch, quotas: readonly QuotaDefinition[]): void {
+export function storeUncountedQuotas(batch: StateBatch, quotas: readonly QuotaDefinition[]): void {
   const keys = new ScratchMemory();
   const rows = new ScratchMemory();
   for (const { prefix, user, limits } of quotas) {
     const account =
-      user === "" ? new Account("prefix", prefix, limits) : new Account("user", utf8(user), limits);
-    if (user === "") account.uncount();
+      user === "" ? new QuotaAccount("prefix", prefix, limits) : new QuotaAccount("user", utf8(user), limits);
+    if (user === "") account.resetCounts();
     batch.put("meta", accountKey(account, keys), encodeAccount(account, rows));
   }
 }

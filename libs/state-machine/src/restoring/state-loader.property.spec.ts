@@ -205,7 +205,7 @@ function loadRound(
   if (!isWhole) return;
   const rows = new Set(kept.map(({ main, kv }) => `${main} ${binaryString(kv.key)}`));
   const versions = [...loader.versionsIn(EMPTY_BYTES, undefined)];
-  loader.forget(
+  loader.removeKeys(
     versions.filter((kv) => !rows.has(`${kv.modRevision} ${binaryString(kv.key)}`)).map(({ key }) => key),
   );
   for (let isMore = true; isMore;) isMore = loader.compactStep(compactRevision, 3);
@@ -223,7 +223,7 @@ function restOf(machine: StateMachine): LoadedPosition {
   return {
     position: machine.position,
     membership: {
-      founded: true,
+      isBootstrapped: true,
       clusterId: 1n,
       clusterVersion: 5,
       members: [{ id, name: "m", peerUrls: [], clientUrls: [] }],

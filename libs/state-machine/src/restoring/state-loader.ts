@@ -4,7 +4,7 @@ import { NO_LEASE, type LeaseId } from "@quorate/lease";
 import {
   type ValueLayout,
   compactEvents,
-  forgetKey,
+  deleteWithoutEvent,
   LoadingSession,
   decodeLatestVersion,
   type KeyValue,
@@ -33,7 +33,7 @@ import type { QuotaDefinition } from "../quotas/quota";
 import type { Alarm, AppliedPosition } from "../types";
 import { LoadedState } from "./loaded-state";
 import { hashOfVersion, LoadingHash, type LoadingSums } from "./loading-hash";
-import { storeUncounted } from "./restored-quotas";
+import { storeUncountedQuotas } from "./restored-quotas";
 import type { RestoringStore } from "./restoring-store";
 
 /** What an etcd store holds besides its history. */
@@ -134,7 +134,7 @@ export class StateLoader<Progress> {
       const { kind, main, kv } = change;
       const superseded = session.load(change);
       const created = kind === "put" ? kv : undefined;
-      this.#hash.changed(main, superseded && hashOfVersion(superseded), created && hashOfVersion(created));
+      this.#hash.recordChange(main, superseded && hashOfVersion(superseded), created && hashOfVersion(created));
       this.#moveToLease(batch, kv.key, superseded?.lease ?? NO_LEASE, created?.lease ?? NO_LEASE);
     }
     this.#storedBytes += session.flush();
@@ -144,15 +144,15 @@ export class StateLoader<Progress> {
   }
 
   /** Removes keys that etcd has deleted, if a compaction took the deletes away before they were loaded. Each key must be named once. */
-  forget(keys: readonly Uint8Array[]): void {
+  removeKeys(keys: readonly Uint8Array[]): void {
     if (keys.length === 0) return;
     const batch = this.#store.batch();
     const compaction = loadCompaction(this.#store);
     for (const key of keys) {
-      const removed = forgetKey({ view: this.#store, batch }, key, compaction);
+      const removed = deleteWithoutEvent({ view: this.#store, batch }, key, compaction);
       if (removed === undefined) continue;
       this.#storedBytes -= removed.freedBytes;
-      this.#hash.forgotten(hashOfVersion(removed.kv));
+      this.#hash.removeVersion(hashOfVersion(removed.kv));
       this.#moveToLease(batch, key, removed.kv.lease, NO_LEASE);
     }
     this.#write(batch);
@@ -214,7 +214,7 @@ export class StateLoader<Progress> {
     storePosition(batch, position);
     storeMembership(batch, membership);
     storeAuth(batch, auth);
-    storeUncounted(batch, quotas);
+    storeUncountedQuotas(batch, quotas);
     const active = new Alarms(this.#store);
     for (const alarm of alarms) active.change({ action: "activate", ...alarm });
     active.flush(batch);
@@ -243,7 +243,7 @@ export class StateLoader<Progress> {
       if (kv.createRevision !== before.createRevision || kv.version !== before.version + 1)
         gapIndexByKey.set(name, index);
     }
-    this.forget([...gapIndexByKey.values()].map((index) => changes[index]!.kv.key));
+    this.removeKeys([...gapIndexByKey.values()].map((index) => changes[index]!.kv.key));
     return changes.filter(({ kv }, index) => index >= (gapIndexByKey.get(binaryString(kv.key)) ?? 0));
   }
 

@@ -9,7 +9,7 @@ import {
   ReplaySession,
   rollbackTo,
   type Event,
-  type HashRun,
+  type IncrementalHash,
   type Revision,
 } from "@quorate/mvcc";
 import { withoutTokenKey } from "../auth-row";
@@ -29,9 +29,9 @@ import { StateMachine } from "../state-machine";
 import { COLUMN_USES, DATA_COLUMNS, isStateColumn, type StateColumn } from "../columns";
 import type { AppliedPosition } from "../types";
 import { countStoredBytesInSteps } from "../stored-bytes";
-import { foundedMembership, type RestoreBootstrap } from "./founding";
+import { bootstrapMembership, type RestoreBootstrap } from "./founding";
 import { ReplacedRows } from "./replaced-rows";
-import { replaceAccess, type Access } from "./restored-access";
+import { replaceAccess, type AuthAndQuotas } from "./restored-access";
 import { repairLeases } from "./restored-leases";
 import { recountQuotas } from "./restored-quotas";
 import { STEP_ROWS, type RestoredRows, type RestoringStore } from "./restoring-store";
@@ -53,7 +53,7 @@ export interface StateRestorerOptions {
   /** The requested revision. */
   readonly target: number;
   /** If set, replaces the users, roles and quotas of the last backup. */
-  readonly access?: Access | undefined;
+  readonly access?: AuthAndQuotas | undefined;
   /** See `StateMachineOptions`. */
   readonly layout?: ValueLayout;
 }
@@ -73,7 +73,7 @@ export interface StateRestorerOptions {
 export class StateRestorer {
   readonly #store: RestoringStore;
   readonly #target: Revision;
-  readonly #access: Access | undefined;
+  readonly #access: AuthAndQuotas | undefined;
   readonly #layout: ValueLayout;
   readonly #recorder = new EventRecorder({ rowBytesMax: EVENT_ROW_BYTES });
   readonly #replaced: ReplacedRows;
@@ -189,7 +189,7 @@ export class StateRestorer {
     this.#write((batch) => {
       storeFormat(batch, STATE_FORMAT);
       storePosition(batch, position);
-      if (bootstrap !== undefined) storeMembership(batch, foundedMembership(membership, bootstrap));
+      if (bootstrap !== undefined) storeMembership(batch, bootstrapMembership(membership, bootstrap));
       // The size is counted again below. The alarms belong to former members.
       batch.del("meta", utf8("size"));
       for (const key of this.#alarmKeys()) batch.del("meta", key);
@@ -210,7 +210,7 @@ export class StateRestorer {
    *
    * @param compactRevision Not below the compact revision of the backups, which is the default.
    */
-  hashKv(compactRevision?: number): HashRun {
+  hashKv(compactRevision?: number): IncrementalHash {
     this.flush();
     const compacted = (compactRevision ?? loadPosition(this.#store).compactRevision) as Revision;
     return new KeyValueHash(this.#store, this.#revision, compacted);

@@ -49,7 +49,7 @@ export function cacheError(cause: unknown): Error {
  * Returns the directory of the binding's package in the cache, and fetches it first if need be. The package's install script fails wherever
  * its prebuilt file doesn't run. npm then leaves the package out, since it is optional.
  */
-export function fetchedBinding(): string {
+export function fetchBinding(): string {
   const directory = join(cacheDirectory("sources"), "package");
   if (existsSync(directory)) return directory;
   const packageSpec = `${BINDING.name}@${BINDING.version}`;

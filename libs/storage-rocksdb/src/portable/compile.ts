@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { BINDING, cacheError, cacheDirectory, fetchedBinding, packageDirectory } from "./binding-package";
+import { BINDING, cacheError, cacheDirectory, fetchBinding, packageDirectory } from "./binding-package";
 import { type Architecture, makefile, recipeName } from "./makefile";
 
 /** How long the compilation takes on one core of a Xeon at 2 GHz. */
@@ -61,7 +61,7 @@ export function compiledEngine(architecture: Architecture, cross?: CrossTools): 
 }
 
 function prepareDirectory(directory: string, architecture: Architecture, cross: CrossTools | undefined): void {
-  const binding = packageDirectory(BINDING.name) ?? fetchedBinding();
+  const binding = packageDirectory(BINDING.name) ?? fetchBinding();
   const links = {
     binding,
     "napi-macros": packageDirectory("napi-macros"),

@@ -1,5 +1,5 @@
 import { Histogram, invariant } from "@quorate/base";
-import { contained } from "../contain";
+import { guardTelemetry } from "../contain";
 
 export type Labels = Readonly<Record<string, string>>;
 
@@ -20,7 +20,7 @@ interface Family {
   readonly type: MetricType;
   readonly help: string;
   /** The collectors of this family. Each returns the text lines of one metric. */
-  readonly members: ((name: string) => Iterable<string>)[];
+  readonly collectors: ((name: string) => Iterable<string>)[];
 }
 
 /**
@@ -46,12 +46,12 @@ export class MetricRegistry {
 
   histogram(name: string, help: string, bounds: readonly number[], labels: Labels = {}): Histogram {
     const histogram = new Histogram(bounds);
-    this.show(name, help, histogram, labels);
+    this.registerHistogram(name, help, histogram, labels);
     return histogram;
   }
 
   /** Adds a histogram that exists already. */
-  show(name: string, help: string, histogram: Histogram, labels: Labels = {}): void {
+  registerHistogram(name: string, help: string, histogram: Histogram, labels: Labels = {}): void {
     this.#add("histogram", name, help, (metricName) => histogramLines(metricName, labels, histogram));
   }
 
@@ -82,13 +82,13 @@ export class MetricRegistry {
   /** Returns all metrics in Prometheus's text format, version 0.0.4. A metric that throws is left out. */
   text(): string {
     let text = "";
-    for (const [name, { type, help, members: collectors }] of this.#families) {
-      const lines = collectors.flatMap((collect) => contained("metrics", () => [...collect(name)]) ?? []);
+    for (const [name, { type, help, collectors }] of this.#families) {
+      const lines = collectors.flatMap((collect) => guardTelemetry("metrics", () => [...collect(name)]) ?? []);
       if (lines.length > 0) {
         text += `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n${lines.join("\n")}\n`;
       }
     }
-    return this.#includedRegistries.reduce((combined, other) => combined + (contained("metrics", other) ?? ""), text);
+    return this.#includedRegistries.reduce((combined, other) => combined + (guardTelemetry("metrics", other) ?? ""), text);
   }
 
   #add(type: MetricType, name: string, help: string, collect: (name: string) => Iterable<string>): void {
@@ -97,10 +97,10 @@ export class MetricRegistry {
     });
     const family = this.#families.get(name);
     if (family === undefined) {
-      this.#families.set(name, { type, help, members: [collect] });
+      this.#families.set(name, { type, help, collectors: [collect] });
     } else {
       invariant(family.type === type, "all metrics of a name have one type", { name });
-      family.members.push(collect);
+      family.collectors.push(collect);
     }
   }
 }

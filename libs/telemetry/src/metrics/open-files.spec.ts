@@ -1,11 +1,11 @@
 import { Socket } from "node:net";
-import { OpenFiles, type ConnectionKind } from "./open-files";
+import { FileDescriptorBudget, type ConnectionKind } from "./open-files";
 
 describe("OpenFiles", () => {
   function process(max: number | undefined) {
     const state = { others: 100, now: 0, sockets: [] as Socket[] };
     const count = (): number => state.others + state.sockets.length;
-    const files = new OpenFiles({ max: () => max, count, now: () => state.now });
+    const files = new FileDescriptorBudget({ max: () => max, count, now: () => state.now });
     const fill = (kind: ConnectionKind): number => {
       for (let admitted = 0; ; admitted += 1) {
         const socket = new Socket();

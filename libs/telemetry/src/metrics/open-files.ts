@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 /** The fraction of the descriptor reserve that each kind of connection must leave free. Half of it always remains for the store, and for the start of a broker. */
 const RESERVE_LEFT_FREE = { client: 1, refusal: 0.85, monitoring: 0.7, member: 0.5 } as const;
 /** The size of the reserve: a fraction of the descriptor limit, with a minimum. */
-const RESERVE = { part: 0.2, min: 40 };
+const RESERVE = { fraction: 0.2, min: 40 };
 /** How long a count of the open files is cached. Counting is slow if there are many, and matters little far from the limit. */
 const COUNT_CACHE_MS = { nearLimit: 250, otherwise: 10_000 };
 
@@ -32,7 +32,7 @@ export function openFilesMax(): number | undefined {
 }
 
 /** Keeps the connections of all ports from taking the last file descriptors. A store that can't open a file ends the process. */
-export class OpenFiles {
+export class FileDescriptorBudget {
   #max: number | undefined;
   /** Descriptors of admitted connections. */
   #connectionFiles = 0;
@@ -52,7 +52,7 @@ export class OpenFiles {
   admit(socket: Pick<Socket, "once">, kind: ConnectionKind, files = 1): boolean {
     this.#recountIfStale();
     const max = this.#max ?? Infinity;
-    const reserve = Math.max(RESERVE.min, (this.#max ?? 0) * RESERVE.part);
+    const reserve = Math.max(RESERVE.min, (this.#max ?? 0) * RESERVE.fraction);
     if (this.#otherFiles + this.#connectionFiles + files > max - reserve * RESERVE_LEFT_FREE[kind]) return false;
     this.#connectionFiles += files;
     socket.once("close", () => (this.#connectionFiles -= files));
@@ -70,4 +70,4 @@ export class OpenFiles {
 }
 
 /** The descriptor budget of this process. The main thread serves all its ports. */
-export const PROCESS_FILES = new OpenFiles();
+export const FILE_DESCRIPTORS = new FileDescriptorBudget();

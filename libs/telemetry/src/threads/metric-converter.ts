@@ -6,14 +6,14 @@ import {
   type Histogram,
   type MetricData,
 } from "@opentelemetry/sdk-metrics";
-import type { MetricPage } from "../metric-export";
+import type { MetricSnapshot } from "../metric-export";
 import { parseMetricText, type MetricFamily, type Series } from "./metric-text";
 
 /** The last value of a series, when it was read, and when its counting began. Times are in milliseconds since 1970. */
 interface Reading {
   readonly value: number;
   readonly readAt: number;
-  readonly countsSince: number;
+  readonly startTime: number;
 }
 
 /**
@@ -27,7 +27,7 @@ export class MetricConverter {
   /** @param startedAt The start of the process. */
   constructor(private readonly startedAt: number) {}
 
-  convert({ text, readAt }: MetricPage): MetricData[] {
+  convert({ text, readAt }: MetricSnapshot): MetricData[] {
     const families = parseMetricText(text);
     const readings = new Map<string, Reading>();
     for (const { series, type } of families)
@@ -38,7 +38,7 @@ export class MetricConverter {
         readings.set(key, {
           value,
           readAt,
-          countsSince: isReset ? last.readAt : (last?.countsSince ?? this.startedAt),
+          startTime: isReset ? last.readAt : (last?.startTime ?? this.startedAt),
         });
       }
     this.#readings = readings;
@@ -48,7 +48,7 @@ export class MetricConverter {
   #toMetricData({ name, type, help, series }: MetricFamily): MetricData {
     const points = <Value>(valueOf: (entry: Series) => Value): DataPoint<Value>[] =>
       Array.from(series, ([key, entry]) => {
-        const { countsSince: startTime, readAt } = this.#readings.get(key)!;
+        const { startTime, readAt } = this.#readings.get(key)!;
         return {
           startTime: hrTime(startTime),
           endTime: hrTime(readAt),

@@ -5,10 +5,10 @@ import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-proto";
 import { defaultResource, resourceFromAttributes } from "@opentelemetry/resources";
 import { BatchLogRecordProcessor, LoggerProvider, type LogRecordExporter } from "@opentelemetry/sdk-logs";
 import { CollectorExporter } from "../collector-exporter";
-import type { ExportNotice } from "../export-failures";
-import type { ExportOutcome, ExportRequest, ThreadNotice } from "../export-thread";
+import type { PartialSuccess } from "../export-failures";
+import type { ExportOutcome, ExportRequest, PartialSuccessMessage } from "../export-thread";
 import { exportFailureText } from "../exporter-options";
-import type { MetricPage } from "../metric-export";
+import type { MetricSnapshot } from "../metric-export";
 import type { BatchedSignal, Collector, OtlpSettings } from "../otlp-settings";
 import { QUORATE_VERSION } from "../version";
 import { toLogRecord } from "./log-record";
@@ -28,7 +28,7 @@ const metrics = settings.metrics && metricSender(settings.metrics.collector);
 
 parentPort!.on("message", (request: ExportRequest) => {
   if (request.kind === "line") return logs?.send(request.line);
-  if (request.kind === "metrics") return metrics?.send(request.page);
+  if (request.kind === "metrics") return metrics?.send(request.snapshot);
   setFlag(request.begun);
   void Promise.allSettled([logs?.flush(), metrics?.flush()]).then(() => setFlag(request.done));
 });
@@ -51,8 +51,8 @@ function report(
   } satisfies ExportOutcome);
 }
 
-function partialSuccessReporter(signal: ThreadNotice["signal"]): (notice: ExportNotice) => void {
-  return (notice) => parentPort!.postMessage({ signal, notice } satisfies ThreadNotice);
+function partialSuccessReporter(signal: PartialSuccessMessage["signal"]): (notice: PartialSuccess) => void {
+  return (notice) => parentPort!.postMessage({ signal, notice } satisfies PartialSuccessMessage);
 }
 
 function logSender({ collector, batching }: BatchedSignal): Sender<string> {
@@ -72,14 +72,14 @@ function logSender({ collector, batching }: BatchedSignal): Sender<string> {
 }
 
 /** Sends one snapshot at a time. Only the newest snapshot is queued, because its cumulative counters include those of the older ones. */
-function metricSender(collector: Collector): Sender<MetricPage> {
+function metricSender(collector: Collector): Sender<MetricSnapshot> {
   const exporter = new CollectorExporter(
     (options) => new OTLPMetricExporter(options),
     collector,
     partialSuccessReporter("metrics"),
   );
   const converter = new MetricConverter(Math.round(Date.now() - process.uptime() * 1000));
-  let pending: MetricPage | undefined;
+  let pending: MetricSnapshot | undefined;
   let sent = Promise.resolve();
   const sendPending = (done: () => void): void => {
     const scopeMetrics = [{ scope: SCOPE, metrics: converter.convert(pending!) }];

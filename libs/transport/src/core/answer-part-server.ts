@@ -1,6 +1,6 @@
 import { decodeUtf8, utf8, type ByteSource, type Clock, type Timer } from "@quorate/base";
 import type { BrokerLink } from "../broker-link";
-import { PartPace } from "../part-pace";
+import { TransferWindow } from "../part-pace";
 import { FRAGMENT_HEADER } from "./fragment";
 import { WINDOW_PARTS } from "./streamed-parts";
 import { inboxOf } from "../subject";
@@ -103,7 +103,7 @@ export function fetchDeferredResponse(
   let receivedBytes = 0;
   let partBytes = 0;
   let isOver = false;
-  const pace = new PartPace(PACE, clock);
+  const pace = new TransferWindow(PACE, clock);
   const end = (result: Uint8Array | undefined): void => {
     if (isOver) return;
     isOver = true;

@@ -34,7 +34,7 @@ export function groupSubjectOf(subject: string): string | undefined {
 }
 
 /** What an instance reports in its response to a probe. */
-export interface ToldInstance {
+export interface InstanceInfo {
   readonly state: InstanceState;
   readonly subject: string;
   /** Changes when the instance reconnects. */
@@ -44,7 +44,7 @@ export interface ToldInstance {
 export interface Probe {
   readonly headers: Headers;
   /** Reads the headers of its response. Returns `undefined` for a release without instance subjects. */
-  readonly read: (response: Headers | undefined) => ToldInstance | undefined;
+  readonly read: (response: Headers | undefined) => InstanceInfo | undefined;
 }
 
 export function newProbe(): Probe {
@@ -86,7 +86,7 @@ interface Registration {
 
 /** An instance subject that was given to clients. */
 interface IssuedSubject {
-  readonly served: Registration;
+  readonly registration: Registration;
   readonly groupSubject: string;
   readonly at: Instant;
   readonly connection: number;
@@ -148,7 +148,7 @@ export class InstanceSubjects {
     const mask = readProbeMask(message);
     if (mask !== undefined) return this.#respondToProbe(request, mask, token);
     if (reply !== undefined) this.#remember(reply);
-    issued.served.receive(request);
+    issued.registration.receive(request);
   }
 
   /** True if the request was received before. A broker delivers a message to a queue group once, but may deliver it to an inbox on several paths. A write must not take effect twice. */
@@ -172,13 +172,13 @@ export class InstanceSubjects {
     if (issued?.connection === connection && at - issued.at < RENEW_MS) return newest!;
     const token = `s.${groupSubject.replaceAll(".", DOT_SUBSTITUTE)}${DOT_SUBSTITUTE}${newSecret()}`;
     if (expired !== undefined) this.#issued.delete(expired);
-    this.#issued.set(token, { served: registration, groupSubject, at, connection });
+    this.#issued.set(token, { registration, groupSubject, at, connection });
     registration.tokens.set(groupSubject, newest === undefined ? [token] : [token, newest]);
     return token;
   }
 
   #respondToProbe(probe: LinkMessage, mask: string, token: string): void {
-    const { connection, served: registration } = this.#issued.get(token)!;
+    const { connection, registration } = this.#issued.get(token)!;
     const state = connection === this.#connection ? registration.options.state() : "unready";
     const instance = `${state} ${toggleMask(`${this.link.inbox}.${token}`, mask)} ${connection}`;
     this.#respond(probe, { ...acceptHeaders(ECHO_ID, probe.reply ?? ""), [INSTANCE_HEADER]: instance });

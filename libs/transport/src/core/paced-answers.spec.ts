@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { PacedResponses, PATIENCE_MS, WINDOW_BYTES } from "./paced-answers";
+import { PacedResponses, RECEIVER_WAIT_MS_MAX, WINDOW_BYTES } from "./paced-answers";
 
 class Bench {
   readonly time = new VirtualTime();
@@ -61,12 +61,12 @@ describe("PacedAnswers", () => {
       await bench.flushed();
       bench.time.advance(ms);
     };
-    await lag(PATIENCE_MS / 2);
+    await lag(RECEIVER_WAIT_MS_MAX / 2);
     expect(bench.messages).toHaveLength(2);
     bench.unread.clear();
     bench.time.advance(10);
     expect(bench.messages).toHaveLength(4);
-    await lag(PATIENCE_MS / 2);
+    await lag(RECEIVER_WAIT_MS_MAX / 2);
     expect(bench.messages).toHaveLength(6);
   });
 

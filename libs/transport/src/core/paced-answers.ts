@@ -15,16 +15,16 @@ import { inboxOf } from "../subject";
 /** The bytes that are sent without a wait, and that a receiver may leave unread. */
 export const WINDOW_BYTES = 1024 * 1024;
 /** How long a response may wait for a slow receiver. After that it waits only for the broker, because other responses may need the memory. */
-export const PATIENCE_MS = 2000;
+export const RECEIVER_WAIT_MS_MAX = 2000;
 const POLL_INTERVAL_MS = 2;
 
 /** Each step sends one message of a response, and yields its size. */
-export type Sending = Iterator<number, void>;
+export type SendSteps = Iterator<number, void>;
 
 interface PacedResponse {
   readonly subject: string;
-  readonly sending: Sending;
-  readonly patientUntil: Instant;
+  readonly steps: SendSteps;
+  readonly waitsForReceiverUntil: Instant;
   readonly sent: () => void;
 }
 
@@ -32,7 +32,7 @@ interface PacedResponse {
 interface Receiver {
   readonly inbox: string;
   readonly responses: Deque<PacedResponse>;
-  looking: Timer | undefined;
+  pollTimer: Timer | undefined;
 }
 
 export class PacedResponses {
@@ -44,10 +44,10 @@ export class PacedResponses {
   ) {}
 
   /** @param sent Called once, when `steps` has ended. */
-  add(subject: string, steps: Sending, sent: () => void): void {
+  add(subject: string, steps: SendSteps, sent: () => void): void {
     const inbox = inboxOf(subject);
-    const receiver = this.#receivers.get(inbox) ?? { inbox, responses: new Deque(), looking: undefined };
-    receiver.responses.push({ subject, sending: steps, sent, patientUntil: this.clock.now() + PATIENCE_MS });
+    const receiver = this.#receivers.get(inbox) ?? { inbox, responses: new Deque(), pollTimer: undefined };
+    receiver.responses.push({ subject, steps, sent, waitsForReceiverUntil: this.clock.now() + RECEIVER_WAIT_MS_MAX });
     if (this.#receivers.has(inbox)) return;
     this.#receivers.set(inbox, receiver);
     this.#sendWindow(receiver);
@@ -57,7 +57,7 @@ export class PacedResponses {
   finish(): void {
     for (const { responses } of this.#receivers.values())
       for (let response = responses.shift(); response !== undefined; response = responses.shift()) {
-        while (response.sending.next().done !== true);
+        while (response.steps.next().done !== true);
         response.sent();
       }
     this.abandon();
@@ -65,7 +65,7 @@ export class PacedResponses {
 
   /** Drops all that is left, without callbacks. */
   abandon(): void {
-    for (const { looking: pollTimer } of this.#receivers.values()) pollTimer?.cancel();
+    for (const { pollTimer } of this.#receivers.values()) pollTimer?.cancel();
     this.#receivers.clear();
   }
 
@@ -80,8 +80,8 @@ export class PacedResponses {
         return void this.#receivers.delete(inbox);
       }
       if (bytes === 0 && this.#waitsForReceiver(response))
-        return void (receiver.looking = this.clock.setTimer(POLL_INTERVAL_MS, next));
-      const step = response.sending.next();
+        return void (receiver.pollTimer = this.clock.setTimer(POLL_INTERVAL_MS, next));
+      const step = response.steps.next();
       if (step.done === true) responses.shift()!.sent();
       else bytes += step.value;
     }
@@ -89,7 +89,7 @@ export class PacedResponses {
     this.link.flush().then(next, next);
   }
 
-  #waitsForReceiver({ subject, patientUntil: waitsForReceiverUntil }: PacedResponse): boolean {
+  #waitsForReceiver({ subject, waitsForReceiverUntil }: PacedResponse): boolean {
     return this.clock.now() < waitsForReceiverUntil && (this.link.unreadBytes?.(subject) ?? 0) > WINDOW_BYTES;
   }
 }

@@ -21,7 +21,7 @@ export interface PartialRequest {
 }
 
 /** The memory budget that fragmented requests share with the other incomplete requests of a process. */
-export interface RequestRoom {
+export interface RequestMemoryBudget {
   /** Counts `addedBytes` that have just arrived, which makes `bytes` in all. It may give up this request, or others. */
   hold(request: PartialRequest, bytes: number, addedBytes: number): void;
   release(request: PartialRequest): void;
@@ -59,7 +59,7 @@ class IncompleteMessage implements PartialRequest {
   constructor(
     readonly key: string,
     readonly first: Fragment,
-    readonly room: RequestRoom | undefined,
+    readonly budget: RequestMemoryBudget | undefined,
     readonly giveUp: () => void,
   ) {
     this.host = fragmentSenderId(first);
@@ -72,7 +72,7 @@ class IncompleteMessage implements PartialRequest {
     return this.#missingParts === 0;
   }
 
-  agrees(fragment: Fragment): boolean {
+  matches(fragment: Fragment): boolean {
     const { total, bytes, crc32: checksum } = this.first;
     return fragment.total === total && fragment.bytes === bytes && fragment.crc32 === checksum;
   }
@@ -130,7 +130,7 @@ export class Reassembler {
     scope: string,
     fragment: Fragment,
     message: InboundMessage,
-    budget?: RequestRoom,
+    budget?: RequestMemoryBudget,
   ): InboundMessage | undefined {
     const incomplete = this.#findOrCreate(`${scope} ${fragment.id}`, fragment, budget);
     if (incomplete === undefined) return undefined;
@@ -143,7 +143,7 @@ export class Reassembler {
     if (!incomplete.complete) {
       // Each part restarts the timeout, because a large message may take long on a slow connection.
       incomplete.deadline = this.dependencies.clock.now() + this.options.timeoutMs;
-      this.#deadlines.setBy(incomplete.deadline);
+      this.#deadlines.fireBy(incomplete.deadline);
       const addedBytes = message.payload.length + encodedHeaderSize(message.headers);
       if (budget !== undefined) {
         incomplete.arrivedBytes += addedBytes;
@@ -171,9 +171,9 @@ export class Reassembler {
     this.#deadlines.cancel();
   }
 
-  #findOrCreate(key: string, fragment: Fragment, budget: RequestRoom | undefined): IncompleteMessage | undefined {
+  #findOrCreate(key: string, fragment: Fragment, budget: RequestMemoryBudget | undefined): IncompleteMessage | undefined {
     const existing = this.#incomplete.get(key);
-    if (existing !== undefined) return existing.agrees(fragment) ? existing : undefined;
+    if (existing !== undefined) return existing.matches(fragment) ? existing : undefined;
     if (fragment.bytes > this.options.messageBytesMax) {
       this.#dropped += 1;
       return undefined;
@@ -205,7 +205,7 @@ export class Reassembler {
       else next = Math.min(next, incomplete.deadline);
     }
     // The spacing limits the searches during a flood of incomplete messages.
-    this.#deadlines.setBy(next, this.options.timeoutMs / 32);
+    this.#deadlines.fireBy(next, this.options.timeoutMs / 32);
   }
 
   #drop(incomplete: IncompleteMessage): void {
@@ -220,7 +220,7 @@ export class Reassembler {
     if (sender.incomplete.size === 0) this.#senders.delete(incomplete.host);
     sender.bytes -= incomplete.first.bytes;
     this.#bytes -= incomplete.first.bytes;
-    incomplete.room?.release(incomplete);
+    incomplete.budget?.release(incomplete);
   }
 }
 

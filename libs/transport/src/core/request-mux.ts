@@ -38,7 +38,7 @@ interface PendingRequest {
   readonly subject: string;
   readonly callback: (result: RequestResult) => void;
   /** The other parts of a large request, for each receiver that accepts the first part. */
-  readonly rest: readonly FragmentPart[];
+  readonly remainingParts: readonly FragmentPart[];
   deadline: Instant;
 }
 
@@ -114,12 +114,12 @@ export class RequestMux {
     subject: string,
     { timeoutMs }: RequestOptions,
     callback: PendingRequest["callback"],
-    remainingParts: PendingRequest["rest"],
+    remainingParts: PendingRequest["remainingParts"],
   ): void {
     this.#requestCount += 1;
     const deadline = this.dependencies.clock.now() + timeoutMs;
-    this.#pending.set(token, { token, subject, callback, rest: remainingParts, deadline });
-    this.#deadlines.setBy(deadline, DEADLINE_SPACING_MS);
+    this.#pending.set(token, { token, subject, callback, remainingParts, deadline });
+    this.#deadlines.fireBy(deadline, DEADLINE_SPACING_MS);
   }
 
   /** Handles a message to `<inbox>.<token>`. Ignores late, repeated and foreign ones. */
@@ -131,7 +131,7 @@ export class RequestMux {
     if (message.payload.length === 0 && message.noResponders)
       return this.#finish(request, { kind: "no-responders" });
     // A request without further parts is accepted only if it has `ECHO_HEADERS`.
-    if (headers?.[ACCEPT_HEADER] !== undefined && request.rest.length > 0)
+    if (headers?.[ACCEPT_HEADER] !== undefined && request.remainingParts.length > 0)
       return this.#sendRemainingParts(request, headers[ACCEPT_HEADER], message.reply);
     const header = headers?.[FRAGMENT_HEADER];
     if (header === undefined) return this.#finishWithResponse(request, message, headers);
@@ -187,7 +187,7 @@ export class RequestMux {
   /** Each receiver that accepts the request gets the other parts. Usually there is one. */
   #sendRemainingParts(request: PendingRequest, id: string, to: string | undefined): void {
     if (to === undefined) return;
-    for (const { fragment, payload } of request.rest) {
+    for (const { fragment, payload } of request.remainingParts) {
       if (fragment.id !== id) return;
       this.dependencies.link.send(to, payload, undefined, { [FRAGMENT_HEADER]: encodeFragment(fragment) });
     }
@@ -199,7 +199,7 @@ export class RequestMux {
       if (request.deadline <= now) this.#finish(request, { kind: "no-answer", why: "timeout" });
     let next = Infinity;
     for (const { deadline } of this.#pending.values()) next = Math.min(next, deadline);
-    this.#deadlines.setBy(next, DEADLINE_SPACING_MS);
+    this.#deadlines.fireBy(next, DEADLINE_SPACING_MS);
   }
 
   #finish(request: PendingRequest, result: RequestResult): void {

@@ -1,24 +1,24 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { BrokerLink, LinkMessage } from "../broker-link";
 import { acceptHeaders, decodeFragment, FRAGMENT_HEADER, type Fragment } from "./fragment";
-import type { Reassembler, RequestRoom } from "./reassembler";
+import type { Reassembler, RequestMemoryBudget } from "./reassembler";
 import type { InboundMessage } from "../transport";
 
-export interface SubscriptionIntakeOptions {
+export interface SubscriptionReceiverOptions {
   /** Identifies the subscription within this client. Accepted parts are sent to `<inbox>.<scope>`. */
   readonly scope: string;
   readonly handler: (message: InboundMessage) => void;
   /** See `TransportCoreOptions`. */
   readonly acceptsReply: (reply: string, subject: string) => boolean;
-  readonly room: RequestRoom | undefined;
+  readonly budget: RequestMemoryBudget | undefined;
 }
 
 /** Passes a subscription's messages to its handler: small ones directly, large ones when all parts have arrived. */
-export class SubscriptionIntake {
+export class SubscriptionReceiver {
   #closed = false;
 
   constructor(
-    private readonly options: SubscriptionIntakeOptions,
+    private readonly options: SubscriptionReceiverOptions,
     private readonly link: BrokerLink,
     private readonly reassembler: Reassembler,
   ) {}
@@ -47,7 +47,7 @@ export class SubscriptionIntake {
   };
 
   #receivePart(fragment: Fragment, message: InboundMessage): void {
-    const { scope, handler, room: budget } = this.options;
+    const { scope, handler, budget } = this.options;
     const reassembled = this.reassembler.add(scope, fragment, message, budget);
     if (reassembled !== undefined) return handler(reassembled);
     if (!fragment.offered || message.reply === undefined) return;

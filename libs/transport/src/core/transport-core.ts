@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, type ByteSource, type Clock, type Parcel, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkReceiver, LinkServiceHandle } from "../broker-link";
-import { encodedHeaderSize, NO_ROOM, serviceErrorHeaders } from "../headers";
+import { encodedHeaderSize, NO_MEMORY_ERROR, serviceErrorHeaders } from "../headers";
 import { inboxOf, isRequestReplySubject, isSendable } from "../subject";
 import type {
   AnswerStream,
@@ -20,11 +20,11 @@ import type {
 import { encodeFragment, FRAGMENT_HEADER, Fragmenter, type FragmentPart } from "./fragment";
 import { deferredResponseHeaders, ResponsePartServer, splitIntoParts, type DeferredParts } from "./answer-part-server";
 import { InstanceSubjects } from "./instance-subjects";
-import { PacedResponses, type Sending } from "./paced-answers";
-import { Reassembler, type RequestRoom } from "./reassembler";
+import { PacedResponses, type SendSteps } from "./paced-answers";
+import { Reassembler, type RequestMemoryBudget } from "./reassembler";
 import { RequestMux } from "./request-mux";
 import { StreamedParts } from "./streamed-parts";
-import { SubscriptionIntake } from "./subscription-intake";
+import { SubscriptionReceiver } from "./subscription-intake";
 
 export interface TransportCoreOptions {
   /** Larger payloads are sent in parts of this size. Default 512 KiB: half of a broker's usual limit. */
@@ -36,7 +36,7 @@ export interface TransportCoreOptions {
   /** The maximum memory for incomplete messages together. Default: four messages of the maximum size. */
   readonly reassemblyBytesMax?: number;
   /** The memory budget for requests that have arrived only in part. With it, a request that is dropped for lack of memory gets an error response. */
-  readonly requestRoom?: RequestRoom | undefined;
+  readonly requestMemoryBudget?: RequestMemoryBudget | undefined;
   /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
   readonly requestsMax?: number;
   /**
@@ -72,12 +72,12 @@ export class TransportCore implements Transport {
   readonly #clock: Clock;
   readonly #fragmenter: Fragmenter;
   readonly #reassembler: Reassembler;
-  readonly #requestMemoryBudget: RequestRoom | undefined;
+  readonly #requestMemoryBudget: RequestMemoryBudget | undefined;
   readonly #mux: RequestMux;
   readonly #pacedResponses: PacedResponses;
   /** The scopes of the streams that have ended last. */
   readonly #endedStreams: string[] = [];
-  readonly #receivers = new Map<string, Pick<SubscriptionIntake, "receive" | "close">>();
+  readonly #receivers = new Map<string, Pick<SubscriptionReceiver, "receive" | "close">>();
   readonly #instanceSubjects: InstanceSubjects;
   readonly #messageBytesMax: number;
   readonly #listeners = new Set<(status: TransportStatus) => void>();
@@ -104,10 +104,10 @@ export class TransportCore implements Transport {
       },
       {
         clock: dependencies.clock,
-        refuse: (reply) => link.send(reply, EMPTY_BYTES, undefined, serviceErrorHeaders(NO_ROOM)),
+        refuse: (reply) => link.send(reply, EMPTY_BYTES, undefined, serviceErrorHeaders(NO_MEMORY_ERROR)),
       },
     );
-    this.#requestMemoryBudget = options.requestRoom;
+    this.#requestMemoryBudget = options.requestMemoryBudget;
     this.#mux = new RequestMux(
       { requestsMax: options.requestsMax ?? 65_536, messageBytesMax: this.#messageBytesMax },
       { ...dependencies, fragmenter: this.#fragmenter, reassembler: this.#reassembler },
@@ -161,7 +161,7 @@ export class TransportCore implements Transport {
     return true;
   }
 
-  *#sendSteps(subject: string, payload: ByteSource, options: PublishOptions): Sending {
+  *#sendSteps(subject: string, payload: ByteSource, options: PublishOptions): SendSteps {
     if (options.whole === true || !this.#fragmenter.mustSplit(payload)) {
       if (this.publish(subject, payload.subarray(0, payload.length), options)) yield payload.length;
       return;
@@ -358,7 +358,7 @@ export class TransportCore implements Transport {
     instance: InstanceOptions | undefined,
     count = (handle: () => void): void => handle(),
   ): { readonly receive: LinkReceiver; readonly close: () => void } {
-    const { scope, intake: receiver } = this.#addReceiver(handler);
+    const { scope, receiver } = this.#addReceiver(handler);
     if (instance === undefined) return { receive: receiver.receive, close: () => this.#removeReceiver(scope) };
     const instanceSubscription = this.#instanceSubjects.serve(instance, (message) => count(() => receiver.receive(message)));
     return {
@@ -377,15 +377,15 @@ export class TransportCore implements Transport {
     kind: "s" | "i" = "s",
   ): {
     readonly scope: string;
-    readonly intake: SubscriptionIntake;
+    readonly receiver: SubscriptionReceiver;
   } {
     const scope = this.#nextScope(kind);
-    const receiver = new SubscriptionIntake(
+    const receiver = new SubscriptionReceiver(
       {
         scope,
         handler,
         acceptsReply: this.#acceptsReply,
-        room: kind === "s" ? this.#requestMemoryBudget : undefined,
+        budget: kind === "s" ? this.#requestMemoryBudget : undefined,
       },
       this.#link,
       this.#reassembler,
@@ -393,7 +393,7 @@ export class TransportCore implements Transport {
     // Applications may send to `s.<n>`. A whole message there would get around the broker's permissions for the subscription.
     const receive = kind === "i" ? receiver.receive : receiver.receiveFurtherPart;
     this.#receivers.set(scope, { receive, close: () => receiver.close() });
-    return { scope, intake: receiver };
+    return { scope, receiver };
   }
 
   #nextScope(kind: "s" | "i"): string {

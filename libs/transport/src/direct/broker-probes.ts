@@ -13,7 +13,7 @@ export class BrokerProbes {
 
   constructor(private probedAt: number) {}
 
-  get areLost(): boolean {
+  get isPathBroken(): boolean {
     return this.#lostProbes >= LOST_PROBES_MAX;
   }
 
@@ -27,7 +27,7 @@ export class BrokerProbes {
     return true;
   }
 
-  peerRuns(): void {
+  recordPeerActivity(): void {
     this.#wasPeerActive = true;
   }
 

@@ -13,7 +13,7 @@ export class DirectConnections implements DirectLinkProvider {
     private readonly dependencies: DirectLinkDependencies,
   ) {}
 
-  join(link: BrokerLink): BrokerLink {
+  wrap(link: BrokerLink): BrokerLink {
     const direct: DirectLink = new DirectLink(link, this.options, {
       ...this.dependencies,
       closed: () => this.#links.delete(direct),

@@ -1,6 +1,6 @@
 import { seededPrng, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import type { LinkMessage } from "../broker-link";
-import { LentBuffer } from "../../testing/lane";
+import { PoisonedBuffer } from "../../testing/lane";
 import { MemoryNetwork } from "../../testing/memory-network";
 import { FaultPlan } from "../../testing/network-faults";
 import type { RequestResult, Transport } from "../transport";
@@ -100,7 +100,7 @@ describe("DirectLink", () => {
       const channels = new MemoryChannels({
         ...dependencies,
         faults: new FaultPlan(),
-        lent: new LentBuffer(),
+        poisonedBuffer: new PoisonedBuffer(),
       });
       const dialled: string[] = [];
       let secrets = 0;
@@ -139,7 +139,7 @@ describe("DirectLink", () => {
     const time = new VirtualTime();
     const dependencies = { clock: time, scheduler: time, prng: seededPrng(1) };
     const network = new MemoryNetwork({}, dependencies);
-    const channels = new MemoryChannels({ ...dependencies, faults: new FaultPlan(), lent: new LentBuffer() });
+    const channels = new MemoryChannels({ ...dependencies, faults: new FaultPlan(), poisonedBuffer: new PoisonedBuffer() });
     let secrets = 0;
     const directOf = (name: string): DirectConnections =>
       new DirectConnections(

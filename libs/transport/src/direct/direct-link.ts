@@ -10,7 +10,7 @@ import {
   encodeOffer,
   HELLO_HEADER,
   readHello,
-  isProof,
+  verifyProof,
   createProof,
   type DirectHello,
   type Offer,
@@ -175,7 +175,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   /** Probes the path through the brokers if that is due. Returns the session, unless that path is broken. Then it ends the session. */
   #checkBrokerPath(session: DirectSession | undefined): DirectSession | undefined {
     if (session?.brokerProbes.isDue(this.dependencies.clock.now()) !== true) return session;
-    if (!session.brokerProbes.areLost) {
+    if (!session.brokerProbes.isPathBroken) {
       this.#challengeInboxOwner(session);
       return session;
     }
@@ -205,7 +205,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     const now = this.dependencies.clock.now();
     const route = existingRoute ?? new SubjectRoute(subject);
     if (existingRoute === undefined) this.#routes.set(subject, route);
-    if (!route.isDue(now)) return undefined;
+    if (!route.isHelloDue(now)) return undefined;
     const hello = { number: this.#helloCount, inbox: this.inbox, secret: this.dependencies.randomSecret() };
     this.#helloCount += 1;
     route.recordHelloSent(hello, now);
@@ -225,12 +225,12 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     if (!subject.endsWith("DIRECT")) return this.#receivePrivate(message);
     if (subject === `${this.inbox}.${CHALLENGE_SUFFIX}`) {
       const [secret = "", inbox = ""] = decodeUtf8(payload).split(" ");
-      return this.#sessions.get(inbox)?.showOwner(secret);
+      return this.#sessions.get(inbox)?.respondToChallenge(secret);
     }
     const offer = decodeOffer(payload);
     const route = [...this.#routes.values()].find(({ pendingHello: hello }) => hello?.number === offer?.greeting);
     if (offer === undefined || route?.pendingHello === undefined) return;
-    route.wanted = { id: offer.id, key: channelKey(route.pendingHello.secret, offer.secret) };
+    route.acceptedOffer = { id: offer.id, key: channelKey(route.pendingHello.secret, offer.secret) };
     route.pendingHello = undefined;
     if (this.#shouldPeerDial(offer)) this.#waitingForIncoming.set(offer.inbox, route);
     else this.#acceptOffer(route, offer);
@@ -260,7 +260,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     if (waitingRoutes !== undefined) return void waitingRoutes.push(route);
     const laterRoutes: SubjectRoute[] = [];
     this.#waitingForOutgoing.set(inbox, laterRoutes);
-    this.dependencies.channels.dial(addresses, route.wanted!, (channel) => {
+    this.dependencies.channels.dial(addresses, route.acceptedOffer!, (channel) => {
       if (this.#waitingForOutgoing.get(inbox) !== laterRoutes) return channel?.close(); // `renew` was called meanwhile
       this.#waitingForOutgoing.delete(inbox);
       if (channel === undefined) return;
@@ -284,12 +284,12 @@ export class DirectLink extends LinkLayer implements BrokerLink {
         channel,
         clock: this.dependencies.clock,
         receivePrivate: (message) => this.#receivePrivate(message),
-        takes: (id, proof) => this.#offers.take(session, id, proof),
-        taken: (id, proof) => {
-          const route = [...this.#routes.values()].find(({ wanted: acceptedOffer }) => acceptedOffer?.id === id);
-          if (route?.wanted !== undefined && isProof(proof, route.wanted.key, "taken")) this.#assignSession(session, route);
+        onOfferAccepted: (id, proof) => this.#offers.handleAcceptance(session, id, proof),
+        onAcceptanceConfirmed: (id, proof) => {
+          const route = [...this.#routes.values()].find(({ acceptedOffer }) => acceptedOffer?.id === id);
+          if (route?.acceptedOffer !== undefined && verifyProof(proof, route.acceptedOffer.key, "taken")) this.#assignSession(session, route);
         },
-        shown: (secret) => {
+        onChallengeResponse: (secret) => {
           // Two clients may have two connections, and the other side answers on its newest.
           for (const challenger of this.#allSessions) if (challenger.ownerSecret === secret) challenger.brokerProbes.recordResponse();
         },
@@ -326,6 +326,6 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   }
 }
 
-function sendAcceptance(session: DirectSession, { wanted: acceptedOffer }: SubjectRoute): void {
-  if (acceptedOffer !== undefined) session.take(acceptedOffer.id, createProof(acceptedOffer.key, "take"));
+function sendAcceptance(session: DirectSession, { acceptedOffer }: SubjectRoute): void {
+  if (acceptedOffer !== undefined) session.acceptOffer(acceptedOffer.id, createProof(acceptedOffer.key, "take"));
 }

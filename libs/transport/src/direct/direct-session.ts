@@ -17,11 +17,11 @@ export interface DirectSessionDependencies {
   /** Receives the messages to this side's inbox. */
   readonly receivePrivate: LinkReceiver;
   /** Called when the other side accepts the offer `id`, and so asks for permission to send to its subject. */
-  readonly takes: (id: string, proof: string) => void;
+  readonly onOfferAccepted: (id: string, proof: string) => void;
   /** Called when the other side confirms that this side has accepted the offer `id`. */
-  readonly taken: (id: string, proof: string) => void;
+  readonly onAcceptanceConfirmed: (id: string, proof: string) => void;
   /** Called when the other side sends back a secret that it got through the broker. */
-  readonly shown: (secret: string) => void;
+  readonly onChallengeResponse: (secret: string) => void;
   /** Called once, unless this side has ended the session. */
   readonly ended: () => void;
 }
@@ -109,7 +109,7 @@ export class DirectSession {
   }
 
   /** Accepts the offer `id`, and so asks for permission to publish on its subject. */
-  take(id: string, proof: string): void {
+  acceptOffer(id: string, proof: string): void {
     this.#pingIfQuiet(this.dependencies.clock.now());
     this.#sendControl(ACCEPT_OFFER, `${id} ${proof}`);
   }
@@ -119,7 +119,7 @@ export class DirectSession {
   }
 
   /** Proves that this side owns its inbox, by returning the secret that it got there. */
-  showOwner(secret: string): void {
+  respondToChallenge(secret: string): void {
     this.#sendControl(CHALLENGE_RESPONSE, secret);
   }
 
@@ -166,7 +166,7 @@ export class DirectSession {
     if (subject !== ACCEPT_OFFER && subject !== CHALLENGE_RESPONSE) {
       this.#lastReceivedAt = this.dependencies.clock.now();
       this.#pingSentAt = undefined;
-      this.brokerProbes.peerRuns();
+      this.brokerProbes.recordPeerActivity();
     }
     const granted = this.#granted.get(subject);
     if (granted !== undefined) return granted(message);
@@ -175,11 +175,11 @@ export class DirectSession {
     const isAllowed = subject.startsWith(this.#responsePrefix) ? this.subjects.size > 0 : isOpen;
     if (isAllowed) return this.dependencies.receivePrivate(message);
     const [first = "", proof = ""] = decodeUtf8(message.payload).split(" ");
-    if (subject === ACCEPT_OFFER) this.dependencies.takes(first, proof);
-    else if (subject === CONFIRM_ACCEPTANCE) this.dependencies.taken(first, proof);
+    if (subject === ACCEPT_OFFER) this.dependencies.onOfferAccepted(first, proof);
+    else if (subject === CONFIRM_ACCEPTANCE) this.dependencies.onAcceptanceConfirmed(first, proof);
     else if (subject === CHALLENGE_RESPONSE) {
       this.ownsInbox ||= first === this.ownerSecret;
-      this.dependencies.shown(first);
+      this.dependencies.onChallengeResponse(first);
     }
   };
 }

@@ -79,7 +79,7 @@ export function createProof(key: Uint8Array, text: string): string {
   return createHmac("sha256", key).update(text).digest("base64url");
 }
 
-export function isProof(proof: string, key: Uint8Array, text: string): boolean {
+export function verifyProof(proof: string, key: Uint8Array, text: string): boolean {
   const actual = Buffer.from(proof);
   const expected = Buffer.from(createProof(key, text));
   return actual.length === expected.length && timingSafeEqual(actual, expected);

@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { LinkReceiver } from "../broker-link";
-import { channelKey, isProof, createProof, type DirectHello, type Offer } from "./greeting";
+import { channelKey, verifyProof, createProof, type DirectHello, type Offer } from "./greeting";
 import type { PeerChannel, PeerChannels } from "./peer-channels";
 import type { DirectSession } from "./direct-session";
 
@@ -70,9 +70,9 @@ export class Offers {
   }
 
   /** Handles the acceptance of an offer on an open session. It counts only if the other side proves that it got the offer. */
-  take(session: DirectSession, id: string, proof: string): void {
+  handleAcceptance(session: DirectSession, id: string, proof: string): void {
     const offer = this.#pending.get(id);
-    if (offer?.inbox !== session.peer || !isProof(proof, offer.key, "take")) return;
+    if (offer?.inbox !== session.peer || !verifyProof(proof, offer.key, "take")) return;
     this.#end(id);
     session.grant(offer.subject, offer.receive);
     session.confirm(id, createProof(offer.key, "taken"));

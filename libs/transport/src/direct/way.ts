@@ -3,7 +3,7 @@ import type { DirectSession } from "./direct-session";
 import type { DirectHello } from "./greeting";
 
 /** An offer that this client has accepted, and that the other side has yet to confirm. */
-export interface Wanted {
+export interface AcceptedOffer {
   readonly id: string;
   readonly key: Uint8Array;
 }
@@ -13,13 +13,13 @@ export class SubjectRoute {
   session: DirectSession | undefined;
   /** The last hello that was sent, until its offer arrives. */
   pendingHello: DirectHello | undefined;
-  wanted: Wanted | undefined;
+  acceptedOffer: AcceptedOffer | undefined;
   #nextHelloAt = -Infinity;
   readonly #backOff = new BackOff({ firstMs: 1000, maxMs: 60_000 });
 
   constructor(readonly subject: string) {}
 
-  isDue(now: number): boolean {
+  isHelloDue(now: number): boolean {
     return now >= this.#nextHelloAt;
   }
 
@@ -30,7 +30,7 @@ export class SubjectRoute {
 
   opened(session: DirectSession): void {
     this.session = session;
-    this.wanted = undefined;
+    this.acceptedOffer = undefined;
     this.#backOff.reset();
   }
 }

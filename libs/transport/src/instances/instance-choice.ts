@@ -16,7 +16,7 @@ import type { InstanceRequestOptions } from "./routed-request";
 
 export type { InstanceRequestOptions };
 
-export interface InstanceChoiceOptions extends RequestQueueOptions, Pick<ProberDependencies, "probed"> {}
+export interface InstanceChoiceOptions extends RequestQueueOptions, Pick<ProberDependencies, "onProbeResult"> {}
 
 export class InstanceChoice implements Pick<Transport, "request"> {
   /** The routes, by the subject of their queue group. */
@@ -29,7 +29,7 @@ export class InstanceChoice implements Pick<Transport, "request"> {
     private readonly transport: Pick<Transport, "request" | "status" | "onStatus">,
     clock: Clock,
   ) {
-    this.#shared = { transport, clock, reachable: new Map(), probed: options.probed };
+    this.#shared = { transport, clock, reachable: new Map(), onProbeResult: options.onProbeResult };
     // The next broker may reach other instances, and the next login may have other permissions.
     transport.onStatus((status) => {
       if (status === "connected") return;

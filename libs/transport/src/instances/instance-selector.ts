@@ -4,7 +4,7 @@
  * It sends two kinds of probes. A *discovery probe* goes to the queue group, so the broker picks a random instance. A *health check* goes to the subject of one instance. While no healthy instance is known, a *search* sends rounds of discovery probes, with backoff.
  */
 import { backOffMs, type Instant } from "@quorate/base";
-import type { ToldInstance } from "../core/instance-subjects";
+import type { InstanceInfo } from "../core/instance-subjects";
 import type { InstanceState, RequestResult } from "../transport";
 import { Instance } from "./instance";
 import { Prober, type DiscoveryListener, type ProberDependencies } from "./prober";
@@ -221,7 +221,7 @@ export class InstanceSelector {
   }
 
   /** Adds or updates an instance that has responded to a discovery probe, and forgets the instances that are no longer in use. */
-  #register(id: string, info: ToldInstance, sentAt: Instant): Instance<RoutedRequest> {
+  #register(id: string, info: InstanceInfo, sentAt: Instant): Instance<RoutedRequest> {
     const selected = this.#selection.kind === "selected" ? this.#selection.instance : undefined;
     for (const [key, other] of this.#instances)
       if (other !== selected && other.inFlight.size === 0) this.#instances.delete(key);

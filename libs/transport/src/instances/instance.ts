@@ -1,5 +1,5 @@
 import type { Instant } from "@quorate/base";
-import type { ToldInstance } from "../core/instance-subjects";
+import type { InstanceInfo } from "../core/instance-subjects";
 import type { InstanceState } from "../transport";
 
 /** A request is sent at once only if its instance has responded within this time. So an idle client loses no write to an instance that hangs. */
@@ -49,7 +49,7 @@ export class Instance<Request> {
   }
 
   /** Adopts the state and the subject from the instance's response to a discovery probe. */
-  update({ state, subject }: ToldInstance): void {
+  update({ state, subject }: InstanceInfo): void {
     this.state = state;
     this.subject = subject;
     this.subjectState = "valid";

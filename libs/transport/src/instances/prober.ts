@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, type Clock, type Instant } from "@quorate/base";
-import { newProbe, type ToldInstance } from "../core/instance-subjects";
+import { newProbe, type InstanceInfo } from "../core/instance-subjects";
 import { inboxOf } from "../subject";
 import type { Headers, RequestResult, Transport } from "../transport";
 
@@ -9,12 +9,12 @@ export interface ProberDependencies {
   /** Whether this connection may send to the inbox of an instance, and when that was learned. The probers of all subjects share it. */
   readonly reachable: Map<string, { readonly isReachable: boolean; readonly at: Instant }>;
   /** Called for each probe that is answered or denied. */
-  readonly probed?: ((headers: Headers | undefined) => void) | undefined;
+  readonly onProbeResult?: ((headers: Headers | undefined) => void) | undefined;
 }
 
 /** Gets the results of discovery probes. An instance's id is its inbox. */
 export interface DiscoveryListener {
-  readonly onInstanceFound: (id: string, info: ToldInstance, sentAt: Instant) => void;
+  readonly onInstanceFound: (id: string, info: InstanceInfo, sentAt: Instant) => void;
   /** Called if the instance that has responded can be reached only through the queue group. */
   readonly onGroupFound: (sentAt: Instant) => void;
   readonly onUnreachable: (id: string) => void;
@@ -65,8 +65,8 @@ export class Prober {
     });
   }
 
-  probe(subject: string, done: (result: RequestResult, info: ToldInstance | undefined) => void): void {
-    const { transport, probed: onProbeResult, reachable, clock } = this.dependencies;
+  probe(subject: string, done: (result: RequestResult, info: InstanceInfo | undefined) => void): void {
+    const { transport, onProbeResult, reachable, clock } = this.dependencies;
     const { headers, read } = newProbe();
     transport.request(subject, EMPTY_BYTES, { timeoutMs: TIMEOUT_MS, headers }, (result) => {
       if (this.#isClosed) return;
@@ -82,7 +82,7 @@ export class Prober {
   handleDenial(): boolean {
     if (this.#pendingDiscoveries === 0) return false;
     this.#pendingDiscoveries -= 1;
-    this.dependencies.probed?.(undefined);
+    this.dependencies.onProbeResult?.(undefined);
     return true;
   }
 
@@ -101,7 +101,7 @@ export class Prober {
     this.#isClosed = true;
   }
 
-  #handleDiscovery(info: ToldInstance | undefined, number: number, sentAt: Instant): void {
+  #handleDiscovery(info: InstanceInfo | undefined, number: number, sentAt: Instant): void {
     if (info === undefined) return this.listener.onGroupFound(sentAt);
     const { reachable, clock } = this.dependencies;
     for (const [id, { at }] of reachable) if (clock.now() - at >= REACHABILITY_TTL_MS) reachable.delete(id);

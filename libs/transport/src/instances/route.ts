@@ -100,7 +100,7 @@ export class Route {
       isClosed: () => this.#state === "closed",
       retry: (request) => this.#dispatch(request),
       scheduleMonitoring: (at) => {
-        if (this.#state === "running") this.#timer.setBy(at);
+        if (this.#state === "running") this.#timer.fireBy(at);
       },
       onResponsive: (instance) => this.#flushQueue(instance),
       onSelected: (instance) => {
@@ -140,7 +140,7 @@ export class Route {
   #enqueue(request: RoutedRequest): void {
     const now = this.#now;
     const expiresAt = this.#queue.add(request, now);
-    this.#timer.setBy(Math.min(expiresAt, now + TICK_MS));
+    this.#timer.fireBy(Math.min(expiresAt, now + TICK_MS));
     // Only the first queued request causes probes. The timer sends the later ones.
     if (this.#queue.size > 1) return;
     const { current } = this.#selector;
@@ -178,6 +178,6 @@ export class Route {
     if (current?.hasRespondedRecently(now) === true) this.#flushQueue(current);
     this.#selector.searchIfNeeded();
     if (this.#queue.size > 0 || !this.#inFlight.isEmpty)
-      this.#timer.setBy(Math.min(this.#queue.nextExpiry, now + TICK_MS));
+      this.#timer.fireBy(Math.min(this.#queue.nextExpiry, now + TICK_MS));
   }
 }

@@ -57,7 +57,7 @@ export class FrameWriter {
     if (chunk === undefined) return;
     this.#chunk = undefined;
     this.socket.write(chunk.subarray(0, this.#usedBytes), (error) => {
-      if (error == null) chunks.giveBack(chunk);
+      if (error == null) chunks.release(chunk);
     });
     this.#usedBytes = 0;
   };

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import type { Socket } from "node:net";
-import { isProof, createProof } from "../direct/greeting";
+import { verifyProof, createProof } from "../direct/greeting";
 import type { ChannelSecret } from "../direct/peer-channels";
 
 const NONCE_BYTES = 24;
@@ -16,7 +16,7 @@ export async function dialPlainHandshake(socket: Socket, { id, key }: ChannelSec
   const ownNonce = randomBytes(NONCE_BYTES).toString("base64url");
   socket.write(`${id} ${ownNonce}\n`);
   const [peerNonce = "", proof = ""] = (await readLine(socket)).split(" ");
-  if (!isProof(proof, key, `accepts ${ownNonce} ${peerNonce}`)) return false;
+  if (!verifyProof(proof, key, `accepts ${ownNonce} ${peerNonce}`)) return false;
   socket.write(`${createProof(key, `dials ${ownNonce} ${peerNonce}`)}\n`);
   return true;
 }
@@ -36,7 +36,7 @@ export async function acceptPlainHandshake(
   if (key === undefined) return undefined;
   const ownNonce = randomBytes(NONCE_BYTES).toString("base64url");
   socket.write(`${ownNonce} ${createProof(key, `accepts ${peerNonce} ${ownNonce}`)}\n`);
-  return isProof(await readLine(socket), key, `dials ${peerNonce} ${ownNonce}`) ? id : undefined;
+  return verifyProof(await readLine(socket), key, `dials ${peerNonce} ${ownNonce}`) ? id : undefined;
 }
 
 /** Reads one line, and leaves what follows it in the socket. Returns "" if no line comes. */

@@ -70,7 +70,7 @@ export class TcpChannels implements PeerChannels {
     server.on("error", this.dependencies.cannotListen);
     server.listen(listen.port, host, () => {
       const { port } = server.address() as AddressInfo;
-      this.#addresses = (advertisedHosts ?? [isEveryAddress(host) ? localAddress : host]).map(
+      this.#addresses = (advertisedHosts ?? [isWildcardAddress(host) ? localAddress : host]).map(
         (name) => `${scheme}://${name}:${port}`,
       );
     });
@@ -155,7 +155,7 @@ export class TcpChannels implements PeerChannels {
 }
 
 /** True for the hosts that mean all addresses of a machine. */
-export function isEveryAddress(host: string): boolean {
+export function isWildcardAddress(host: string): boolean {
   return host === "0.0.0.0" || host === "::";
 }
 

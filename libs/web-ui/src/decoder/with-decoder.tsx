@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from "preact";
 import { polled, useLive } from "../loading";
-import { useObserved } from "../observed";
+import { useObservable } from "../observed";
 import { Loaded } from "../parts/loaded";
 import { isDecoderLoaded, loadDecoder } from "./loaded-decoder";
 
@@ -8,7 +8,7 @@ const DECODER = polled(loadDecoder, { needs: "gateway" });
 
 /** Shows its children once values can be decoded. */
 export function WithDecoder({ children }: { readonly children: ComponentChildren }): ComponentChildren {
-  return useObserved(isDecoderLoaded) ? children : <DecoderLoading />;
+  return useObservable(isDecoderLoaded) ? children : <DecoderLoading />;
 }
 
 function DecoderLoading(): VNode {

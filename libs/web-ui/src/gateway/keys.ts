@@ -4,7 +4,7 @@ import { latin1ToBytes, bytesToLatin1 } from "../values/latin1";
 import { call, OUT_OF_RANGE, RefusedError } from "./requests";
 
 /** A version of a key, or its deletion. */
-export interface Version {
+export interface KeyVersion {
   readonly key: string;
   readonly revision: number;
   /** The value, or `undefined` if the key was deleted. */
@@ -34,10 +34,10 @@ export async function readKey(
   key: string,
   atRevision: number,
   signal: AbortSignal,
-): Promise<{ readonly found: Version | undefined; readonly revision: number }> {
+): Promise<{ readonly keyVersion: KeyVersion | undefined; readonly revision: number }> {
   type RangeJson = { header: { revision: string }; kvs?: [KeyValueJson] };
   const { header, kvs } = await call<RangeJson>("kv/range", { key: encodedKey(key), revision: atRevision }, { signal });
-  return { found: kvs && toKeyVersion(kvs[0], false), revision: Number(header.revision) };
+  return { keyVersion: kvs && toKeyVersion(kvs[0], false), revision: Number(header.revision) };
 }
 
 /** Returns the key at a past revision; "unknown" if the store doesn't have that revision. */
@@ -45,9 +45,9 @@ export async function readVersion(
   key: string,
   atRevision: number,
   signal: AbortSignal,
-): Promise<Version | "absent" | "unknown"> {
+): Promise<KeyVersion | "absent" | "unknown"> {
   try {
-    return (await readKey(key, atRevision, signal)).found ?? "absent";
+    return (await readKey(key, atRevision, signal)).keyVersion ?? "absent";
   } catch (error) {
     if (error instanceof RefusedError && error.code === OUT_OF_RANGE) return "unknown";
     throw error;
@@ -67,7 +67,7 @@ export async function readRevision(prefix: string, signal: AbortSignal): Promise
 }
 
 /** Yields the versions before `newest`, back to the key's creation or to the last compaction. */
-export async function* earlierVersions(newest: Version, signal: AbortSignal): AsyncGenerator<Version, void> {
+export async function* earlierVersions(newest: KeyVersion, signal: AbortSignal): AsyncGenerator<KeyVersion, void> {
   for (let current = newest; current.version > 1;) {
     const earlier = await readVersion(current.key, current.revision - 1, signal);
     if (typeof earlier === "string") return;
@@ -84,7 +84,7 @@ export async function* earlierVersions(newest: Version, signal: AbortSignal): As
  */
 export async function changeKey(
   name: string,
-  expected: Version | undefined,
+  expected: KeyVersion | undefined,
   value: Uint8Array | undefined,
 ): Promise<void> {
   const key = encodedKey(name);
@@ -107,7 +107,7 @@ export async function changeKey(
 export function toKeyVersion(
   { key = "", value = "", mod_revision, version, lease }: KeyValueJson,
   isDeletion: boolean,
-): Version {
+): KeyVersion {
   return {
     key: decodedKey(key),
     revision: Number(mod_revision),

@@ -15,7 +15,7 @@ const RANGES_MAX = 20;
 const LEASE_READ_CONCURRENCY = 4;
 const LARGE_SEARCH_EVERY_MS = 30_000;
 
-export interface Search {
+export interface LockSearchResult {
   readonly names: readonly string[];
   /** False if there may be more locks than were found. */
   readonly isComplete: boolean;
@@ -29,7 +29,7 @@ export interface Contender {
   readonly createRevision: number;
 }
 
-export interface Queue {
+export interface LockQueue {
   readonly name: string;
   /** The holder of the lock, followed by the first few waiters. */
   readonly contenders: readonly Contender[];
@@ -44,16 +44,16 @@ interface RangeJson {
 
 /** Finds the names of locks and elections. It is polled, so in a large store it limits its scans and caches their result. */
 export class LockSearch {
-  #cachedResult: { readonly found: Search; readonly searchedAt: number } | undefined;
-  #leaseResult: Search | undefined;
+  #cachedResult: { readonly result: LockSearchResult; readonly searchedAt: number } | undefined;
+  #leaseResult: LockSearchResult | undefined;
 
   constructor(
     private readonly prefix: string,
     private readonly rights: Rights,
   ) {}
 
-  async run(signal: AbortSignal): Promise<Search> {
-    if (this.#cachedResult && performance.now() - this.#cachedResult.searchedAt < LARGE_SEARCH_EVERY_MS) return this.#cachedResult.found;
+  async run(signal: AbortSignal): Promise<LockSearchResult> {
+    if (this.#cachedResult && performance.now() - this.#cachedResult.searchedAt < LARGE_SEARCH_EVERY_MS) return this.#cachedResult.result;
     const keyResult = await searchKeys(this.prefix, this.rights.readable, signal);
     // A long list of leases is read only once. Without a leader, leases can't be read at all.
     if (!keyResult.isComplete && this.rights.readsAll && this.#leaseResult?.isComplete !== false)
@@ -62,7 +62,7 @@ export class LockSearch {
     const names = [...allNames].filter((name) => `${name}/`.startsWith(this.prefix)).sort();
     const isComplete = (keyResult.isComplete || this.#leaseResult?.isComplete === true) && names.length <= QUEUES_MAX;
     const result = { names: names.slice(0, QUEUES_MAX), isComplete };
-    this.#cachedResult = keyResult.isComplete ? undefined : { found: result, searchedAt: performance.now() };
+    this.#cachedResult = keyResult.isComplete ? undefined : { result, searchedAt: performance.now() };
     return result;
   }
 }
@@ -72,7 +72,7 @@ async function searchKeys(
   prefix: string,
   readable: readonly KeyRange[],
   signal: AbortSignal,
-): Promise<Search> {
+): Promise<LockSearchResult> {
   const ranges = coveredParts(prefixRange(prefix), readable);
   let names: string[] = [];
   let limit = SCANNED_KEYS_MAX;
@@ -87,7 +87,7 @@ async function searchKeys(
 }
 
 /** Scans the keys of the oldest and the newest leases. A store with many keys often has few leases. */
-async function searchLeases(signal: AbortSignal): Promise<Search> {
+async function searchLeases(signal: AbortSignal): Promise<LockSearchResult> {
   const allIds = await readLeaseIds(signal);
   const ids = allIds.filter((_, index) => index < SCANNED_LEASES_MAX / 2 || index >= allIds.length - SCANNED_LEASES_MAX / 2);
   const names: string[] = [];
@@ -107,8 +107,8 @@ export async function readQueues(
   names: readonly string[],
   readable: readonly KeyRange[],
   signal: AbortSignal,
-): Promise<Queue[]> {
-  const queues: Queue[] = [];
+): Promise<LockQueue[]> {
+  const queues: LockQueue[] = [];
   for (const name of names) {
     const range = prefixRange(`${name}/`);
     // A queue that the user may read only in part is skipped, because it could show the wrong holder.

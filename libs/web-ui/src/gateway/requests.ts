@@ -1,4 +1,4 @@
-import { Observed } from "../observed";
+import { ObservableValue } from "../observed";
 
 // The status codes of gRPC.
 const INVALID_ARGUMENT = 3;
@@ -43,7 +43,7 @@ export class RefusedError extends Error {
   }
 
   /** True if the same request would be refused again. */
-  get isFinal(): boolean {
+  get isPermanent(): boolean {
     return [INVALID_ARGUMENT, PERMISSION_DENIED, UNAUTHENTICATED].includes(this.code);
   }
 }
@@ -68,7 +68,7 @@ export interface CallOptions {
 /** The user's login. Its token is in `sessionStorage`, and so lasts as long as the tab. It is no cookie, so other sites can't make the browser send it. */
 export const session = {
   /** True from a refusal for lack of a valid token until the next login. */
-  needsLogin: new Observed(false),
+  needsLogin: new ObservableValue(false),
 
   get user(): string | undefined {
     return sessionStorage.getItem("user") ?? undefined;

@@ -1,10 +1,10 @@
 /** What a source needs to stay up to date. Each requirement includes those before it. */
-export const NEEDS = ["gateway", "leader", "watches"] as const;
-export type Need = (typeof NEEDS)[number];
+export const REQUIREMENTS = ["gateway", "leader", "watches"] as const;
+export type Requirement = (typeof REQUIREMENTS)[number];
 
 /** A source of data that the web UI shows. `useLive` runs a source, and restarts it after a failure. */
 export interface Source<T> {
-  readonly needs: Need;
+  readonly needs: Requirement;
   /**
    * Yields each new value.
    *

@@ -8,7 +8,7 @@ import {
   readRevision,
   toKeyVersion,
   type KeyValueJson,
-  type Version,
+  type KeyVersion,
 } from "./keys";
 import { NoResponseError, RefusedError, stream } from "./requests";
 import type { Source } from "./source";
@@ -26,7 +26,7 @@ export interface WatchRequest {
 }
 
 /** A change of a key. */
-export interface KeyEvent extends Version {
+export interface KeyEvent extends KeyVersion {
   /** The previous value. It is missing for a new key, without `withPrevious`, and if it was compacted. */
   readonly previous: Uint8Array | undefined;
 }
@@ -34,16 +34,16 @@ export interface KeyEvent extends Version {
 /** How far a watch has come. */
 interface WatchPosition {
   /** The first revision whose events have not all arrived. */
-  readonly next: number;
+  readonly nextRevision: number;
   /** The revision of a compaction that the watch has run into. Earlier changes may be missing. */
   readonly compactRevision: number | undefined;
 }
 
 export interface KeyHistory extends WatchPosition {
   /** The key's versions, newest first. */
-  readonly versions: readonly Version[];
+  readonly versions: readonly KeyVersion[];
   /** The key's current version, or `undefined` while it doesn't exist. */
-  readonly current: Version | undefined;
+  readonly current: KeyVersion | undefined;
   /** True if the whole history of the store is searched. */
   readonly isFullHistory: boolean;
 }
@@ -74,12 +74,12 @@ export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHi
   return {
     needs: "watches",
     async *run(signal, last) {
-      const { found: latest, revision } = await readKey(key, 0, signal);
+      const { keyVersion: latest, revision } = await readKey(key, 0, signal);
       const resumed = isResumable(last, revision) ? last : undefined;
       const isFullHistory = resumed?.isFullHistory ?? (wantsFullHistory || latest === undefined);
       let versions = resumed?.versions ?? [];
       let position: WatchPosition = resumed ?? startAt(isFullHistory ? 1 : revision + 1);
-      const withVersions = (added: readonly (Version | undefined)[]): KeyHistory => {
+      const withVersions = (added: readonly (KeyVersion | undefined)[]): KeyHistory => {
         const merged = [...versions, ...added].filter((version) => version !== undefined);
         const byRevision = new Map(merged.map((version) => [version.revision, version]));
         versions = [...byRevision.values()].sort((a, b) => b.revision - a.revision).slice(0, VERSIONS_MAX);
@@ -93,12 +93,12 @@ export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHi
         yield withVersions([version]);
         if (versions.length === VERSIONS_MAX) break;
       }
-      for await (const update of watch({ key, from: position.next }, position, signal)) {
+      for await (const update of watch({ key, from: position.nextRevision }, position, signal)) {
         // The version that the key had at the compaction has no event any more, so it is read.
         const isCompacted = update.position.compactRevision !== position.compactRevision;
-        const atCompaction = isCompacted ? await readKey(key, update.position.next, signal) : undefined;
+        const atCompaction = isCompacted ? await readKey(key, update.position.nextRevision, signal) : undefined;
         position = update.position;
-        yield withVersions([atCompaction?.found, ...update.events]);
+        yield withVersions([atCompaction?.keyVersion, ...update.events]);
       }
     },
   };
@@ -118,7 +118,7 @@ export function changeList<Item extends { readonly revision: number }>(
     async *run(signal, last) {
       const revision = await readRevision(request.key, signal);
       let list: ChangeList<Item> = isResumable(last, revision)
-        ? { ...last, items: last.items.filter((item) => item.revision < last.next) }
+        ? { ...last, items: last.items.filter((item) => item.revision < last.nextRevision) }
         : {
             ...startAt(Math.min(request.from, revision + 1)),
             items: [],
@@ -126,7 +126,7 @@ export function changeList<Item extends { readonly revision: number }>(
             firstRevision: revision,
           };
       for await (const { events, position } of watch(
-        { ...request, isPrefix: true, from: list.next },
+        { ...request, isPrefix: true, from: list.nextRevision },
         list,
         signal,
       )) {
@@ -146,12 +146,12 @@ export function changeList<Item extends { readonly revision: number }>(
 }
 
 function startAt(nextRevision: number): WatchPosition {
-  return { next: nextRevision, compactRevision: undefined };
+  return { nextRevision, compactRevision: undefined };
 }
 
 /** Whether a watch can resume at its last position. After a restore the store may be behind that position, and the changes shown so far no longer apply. */
 function isResumable<T extends WatchPosition>(last: T | undefined, revision: number): last is T {
-  return last !== undefined && last.next <= revision + 1;
+  return last !== undefined && last.nextRevision <= revision + 1;
 }
 
 /**
@@ -193,11 +193,11 @@ async function* watch(
     }));
     const newest = events.at(-1);
     if (newest !== undefined)
-      position = { ...position, next: newest.revision + (response.fragment === true ? 0 : 1) };
+      position = { ...position, nextRevision: newest.revision + (response.fragment === true ? 0 : 1) };
     else if (response.created !== true)
       position = {
         ...position,
-        next: Math.max(position.next, Number(response.header?.revision ?? 0) + 1),
+        nextRevision: Math.max(position.nextRevision, Number(response.header?.revision ?? 0) + 1),
       };
     yield { events, position };
   }

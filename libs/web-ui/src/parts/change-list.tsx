@@ -5,7 +5,7 @@ import { readRevisionAt } from "../gateway/cluster";
 import { readRevision } from "../gateway/keys";
 import { CHANGES_MAX, type ChangeList } from "../gateway/watches";
 import { polled, useLive } from "../loading";
-import { adjustTo, useRoute } from "../place";
+import { replaceRoute, useRoute } from "../place";
 import { Loaded } from "./loaded";
 
 /** Finds the revision at which a list of changes begins, and puts it into the URL. So a link or the back button gives the same list. */
@@ -32,7 +32,7 @@ function StartRevisionSearch({ prefix, agoMs }: { readonly prefix: string; reado
   };
   const live = useLive(polled(search, {}), [prefix, agoMs]);
   useEffect(() => {
-    if (live.value !== undefined) adjustTo({ ...route, from: live.value });
+    if (live.value !== undefined) replaceRoute({ ...route, from: live.value });
   }, [live.value]);
   return (
     <Loaded live={live} to="watch">

@@ -3,8 +3,8 @@ import type { VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { ChartScale } from "../values/chart-scale";
 import { Card } from "./layout";
-import { Plot, type Line, type Picture } from "./plot";
-import { clockText } from "./times";
+import { Plot, type Line, type PlotData } from "./plot";
+import { timeOfDayText } from "./times";
 
 export type { Line };
 
@@ -16,8 +16,8 @@ export interface ChartProps {
   readonly scale: ChartScale;
   readonly events: readonly ClusterEvent[];
   /** The selected second, whose values are shown in a tooltip. */
-  readonly chosen: number | undefined;
-  readonly choose: (time: number | undefined) => void;
+  readonly selectedTime: number | undefined;
+  readonly onSelect: (time: number | undefined) => void;
 }
 
 const SECONDS_BY_KEY: Readonly<Record<string, number>> = {
@@ -35,7 +35,7 @@ const NEARBY_FRACTION = 0.015;
 const TOOLTIP_EVENTS_MAX = 3;
 
 /** A chart whose values are read by pointer, finger or arrow keys. To a screen reader it is a slider over time. */
-export function Chart({ title, times, lines, scale, events, chosen: selectedTime, choose: onSelect }: ChartProps): VNode {
+export function Chart({ title, times, lines, scale, events, selectedTime, onSelect }: ChartProps): VNode {
   const first = times[0]!;
   const last = times.at(-1)!;
   const clampTime = (time: number): number => Math.min(last, Math.max(first, Math.round(time)));
@@ -44,7 +44,7 @@ export function Chart({ title, times, lines, scale, events, chosen: selectedTime
   const nearbyEvents = markers
     .filter((event) => Math.abs(clampTime(event.time / 1000) - time) <= Math.max(1, NEARBY_FRACTION * times.length))
     .slice(-TOOLTIP_EVENTS_MAX);
-  const { box: container, plot } = usePlot({ times, lines, scale, markers, chosen: selectedTime && time });
+  const { container, plot } = usePlot({ times, lines, scale, markers, selectedTime: selectedTime && time });
   const onPointer = ({ clientX }: PointerEvent): void => onSelect(clampTime(plot.current!.timeAt(clientX)));
   const onKey = (event: KeyboardEvent): void => {
     if (event.key === "Escape") return onSelect(undefined);
@@ -67,7 +67,7 @@ export function Chart({ title, times, lines, scale, events, chosen: selectedTime
         aria-valuemin={first}
         aria-valuemax={last}
         aria-valuenow={time}
-        aria-valuetext={[clockText(1000 * time), ...screenReaderValues, ...nearbyEvents.map(({ text }) => text)].join(", ")}
+        aria-valuetext={[timeOfDayText(1000 * time), ...screenReaderValues, ...nearbyEvents.map(({ text }) => text)].join(", ")}
         onPointerDown={onPointer}
         onPointerMove={onPointer}
         // A finger covers the chart, so on a touch screen the tooltip stays after it is lifted.
@@ -84,7 +84,7 @@ export function Chart({ title, times, lines, scale, events, chosen: selectedTime
               time - first < last - time ? { left: `${x + 12}px` } : { right: `calc(100% - ${x - 12}px)` }
             }
           >
-            <b>{clockText(1000 * time)}</b> <Values lines={lines} index={time - first} />
+            <b>{timeOfDayText(1000 * time)}</b> <Values lines={lines} index={time - first} />
             {nearbyEvents.map(({ text, level }) => (
               <p class={level}>{text}</p>
             ))}
@@ -112,8 +112,8 @@ function valueText({ values }: Line, index: number): string {
   return typeof value === "number" ? numberText(value) : "–";
 }
 
-function usePlot(data: Picture): {
-  box: { current: HTMLDivElement | null };
+function usePlot(data: PlotData): {
+  container: { current: HTMLDivElement | null };
   plot: { current: Plot | undefined };
 } {
   const container = useRef<HTMLDivElement>(null);
@@ -124,5 +124,5 @@ function usePlot(data: Picture): {
     return () => created.close();
   }, []);
   useLayoutEffect(() => plot.current!.show(data));
-  return { box: container, plot };
+  return { container, plot };
 }

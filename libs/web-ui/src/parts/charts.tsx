@@ -43,7 +43,7 @@ export function Charts({
     line("max", "--faint", null, ({ longestMs }) => longestMs),
   ];
   const longestMs = seconds.reduce((longest, second) => Math.max(longest, second.longestMs), 10);
-  const shared = { times, events, chosen: selectedTime, choose: setSelectedTime };
+  const shared = { times, events, selectedTime, onSelect: setSelectedTime };
   return (
     <div class="columns">
       <Chart

@@ -5,7 +5,7 @@ import { goTo, useRoute } from "../place";
 import { pageStarts, withPageStarts } from "../values/place-text";
 
 /** Returns a submit handler that passes the form's fields to a callback, instead of sending them. */
-export function submitted(onSubmit: (field: (name: string) => string) => void): (event: SubmitEvent) => void {
+export function submitHandler(onSubmit: (field: (name: string) => string) => void): (event: SubmitEvent) => void {
   return (event) => {
     event.preventDefault();
     const data = new FormData(event.target as HTMLFormElement, event.submitter);
@@ -79,13 +79,13 @@ export function Toggle({
 /** The Previous and Next buttons of a paginated list. They stand above the list, so that a keyboard reaches them at once. */
 export function Pager({
   list,
-  things: itemsLabel,
+  itemsLabel,
   next,
 }: {
   /** The list's name in the URL. */
   readonly list: string;
   /** What the list contains, such as "keys". */
-  readonly things: string;
+  readonly itemsLabel: string;
   /** Where the next page begins, if there is one. */
   readonly next: string | undefined;
 }): VNode | null {

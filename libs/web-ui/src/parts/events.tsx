@@ -2,8 +2,8 @@ import type { ClusterEvent } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { readEvents } from "../gateway/cluster";
 import { polled, useLive, type Live } from "../loading";
-import { Sign } from "./sign";
-import { clockText, dayText } from "./times";
+import { StatusIcon } from "./sign";
+import { timeOfDayText, dayText } from "./times";
 
 const EVENTS = polled(readEvents, { everyMs: 3000, needs: "gateway" });
 
@@ -27,8 +27,8 @@ export function Events({ events }: { readonly events: readonly ClusterEvent[] })
           <ol>
             {dayEvents.map(({ id, time, level, text }) => (
               <li key={id} class={level}>
-                <time dateTime={new Date(time).toISOString()}>{clockText(time)}</time>{" "}
-                <span class="mark">{level === "warning" && <Sign tone="warning" />}</span>
+                <time dateTime={new Date(time).toISOString()}>{timeOfDayText(time)}</time>{" "}
+                <span class="mark">{level === "warning" && <StatusIcon tone="warning" />}</span>
                 <span>{text}</span>
               </li>
             ))}

@@ -5,7 +5,7 @@ import type { VNode } from "preact";
 import { queueNamed } from "../gateway/queues";
 import { polled, useLive } from "../loading";
 import { useWrite, type Write } from "../writing";
-import { BackToList, OpenedHeading, submitted } from "./controls";
+import { BackToList, OpenedHeading, submitHandler } from "./controls";
 import { Card } from "./layout";
 import { Loaded, WriteButton, WriteFailure } from "./loaded";
 import { Time } from "./times";
@@ -105,7 +105,7 @@ function JobActions({
     if (confirm(`Cancel the job ${keyLabel(printable(job.id))}? Its payload is deleted.`))
       change((jobs) => jobs.cancel(uniqueId));
   };
-  const reschedule = submitted((field) => {
+  const reschedule = submitHandler((field) => {
     const delayMs = Math.round(Number(field("delay")) * UNITS_MS[field("unit")]!);
     change((jobs) => jobs.reschedule(uniqueId, delayMs));
   });

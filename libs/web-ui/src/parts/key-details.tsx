@@ -3,13 +3,13 @@ import { compareValues, decodeValue, describeObject, type CompareOptions } from 
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { readLease } from "../gateway/cluster";
-import { readVersion, type Version } from "../gateway/keys";
+import { readVersion, type KeyVersion } from "../gateway/keys";
 import { keyHistory, VERSIONS_MAX, type KeyHistory } from "../gateway/watches";
 import { polled, useLive } from "../loading";
-import { adjustTo, goTo, useRoute } from "../place";
+import { replaceRoute, goTo, useRoute } from "../place";
 import { quoteKeyForShell } from "../values/commands";
 import { comparisonLines } from "../values/comparison-lines";
-import { linkTo, toggled } from "../values/place-text";
+import { linkTo, toggleItem } from "../values/place-text";
 import { Command } from "./command";
 import { BackToList, OpenedHeading, Toggle } from "./controls";
 import { KeyEditor } from "./key-editor";
@@ -93,7 +93,7 @@ function VersionValue({
   version,
   showSecrets,
 }: {
-  readonly version: Version;
+  readonly version: KeyVersion;
   readonly showSecrets: boolean;
 }): VNode {
   const { key, revision, value } = version;
@@ -186,7 +186,7 @@ function History({
   return (
     <>
       {isObject && (
-        <Toggle isOn={route.noise === true} set={(noise) => adjustTo({ ...route, noise })}>
+        <Toggle isOn={route.noise === true} set={(noise) => replaceRoute({ ...route, noise })}>
           Show noise: status and managedFields
         </Toggle>
       )}
@@ -194,7 +194,7 @@ function History({
         <div key={version.revision} class="change">
           <button
             aria-expanded={expanded.includes(`${version.revision}`)}
-            onClick={() => adjustTo({ ...route, expanded: toggled(expanded, `${version.revision}`) })}
+            onClick={() => replaceRoute({ ...route, expanded: toggleItem(expanded, `${version.revision}`) })}
           >
             <ChangeTitle version={version} time={times.get(version.revision)} />
           </button>
@@ -230,7 +230,7 @@ function ChangeTitle({
   version,
   time,
 }: {
-  readonly version: Version;
+  readonly version: KeyVersion;
   readonly time: RevisionTime | undefined;
 }): VNode {
   const putAction = version.version === 1 ? "created" : "changed";
@@ -264,8 +264,8 @@ function Change({
   older,
   options,
 }: {
-  readonly version: Version;
-  readonly older: Version | undefined;
+  readonly version: KeyVersion;
+  readonly older: KeyVersion | undefined;
   readonly options: CompareOptions;
 }): VNode {
   const route = useRoute();

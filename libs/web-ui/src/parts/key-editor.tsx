@@ -1,16 +1,16 @@
 import { keyLabel } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { changeKey, type Version } from "../gateway/keys";
+import { changeKey, type KeyVersion } from "../gateway/keys";
 import type { KeyHistory } from "../gateway/watches";
 import { decodePlainText } from "../values/plain-text";
 import { useWrite } from "../writing";
-import { submitted } from "./controls";
+import { submitHandler } from "./controls";
 import { WriteButton, WriteFailure } from "./loaded";
 
 interface Draft {
   /** The version at which the user began to edit. */
-  readonly seen: Version | undefined;
+  readonly baseVersion: KeyVersion | undefined;
   readonly text: string;
 }
 
@@ -27,7 +27,7 @@ export function KeyEditor({
   const [draft, setDraft] = useState<Draft>();
   const write = useWrite();
   const container = useFocusAfterSwitch(draft !== undefined);
-  const change = (baseVersion: Version | undefined, value: Uint8Array | undefined): void =>
+  const change = (baseVersion: KeyVersion | undefined, value: Uint8Array | undefined): void =>
     write.submit(async () => {
       await changeKey(name, baseVersion, value);
       setDraft(undefined);
@@ -46,7 +46,7 @@ export function KeyEditor({
   return (
     <div ref={container} class="loaded">
       {draft ? (
-        <form onSubmit={submitted(() => change(draft.seen, new TextEncoder().encode(draft.text)))}>
+        <form onSubmit={submitHandler(() => change(draft.baseVersion, new TextEncoder().encode(draft.text)))}>
           <textarea
             aria-label="New value"
             rows={8}
@@ -62,7 +62,7 @@ export function KeyEditor({
       ) : (
         <p class="buttons">
           {isEditable && (
-            <WriteButton write={write} onPress={() => edit({ seen: current, text })}>
+            <WriteButton write={write} onPress={() => edit({ baseVersion: current, text })}>
               {current ? "Edit" : "Create"}
             </WriteButton>
           )}

@@ -2,9 +2,9 @@ import { keyLabel, numberText, sizeText, type Usage, type UsageEntry } from "@qu
 import type { VNode } from "preact";
 import { readUsage } from "../gateway/cluster";
 import { polled, useLive } from "../loading";
-import { adjustTo, useRoute } from "../place";
+import { replaceRoute, useRoute } from "../place";
 import { keyRange } from "../values/key-ranges";
-import { linkTo, expandedDirectories, pageStarts, routeToKey, toggled, type ViewRoute } from "../values/place-text";
+import { linkTo, expandedDirectories, pageStarts, routeToKey, toggleItem, type ViewRoute } from "../values/place-text";
 import { Pager } from "./controls";
 import { Loaded } from "./loaded";
 
@@ -20,7 +20,7 @@ export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
   );
   return (
     <>
-      <Pager list={prefix} things="keys" next={usage.value?.next} />
+      <Pager list={prefix} itemsLabel="keys" next={usage.value?.next} />
       <Loaded live={usage} to="list these keys">
         {(page) =>
           page.entries.length === 0 ? (
@@ -75,7 +75,7 @@ function TreeNode({
     <li>
       <button
         aria-expanded={expandedPrefixes.includes(name)}
-        onClick={() => adjustTo({ ...route, open: toggled(expandedPrefixes, name) })}
+        onClick={() => replaceRoute({ ...route, open: toggleItem(expandedPrefixes, name) })}
       >
         <span>{label}</span>{" "}
         <small>

@@ -1,7 +1,7 @@
 // The components by which every view shows loading, failures, stale data, and the outcome of a write.
 import type { ComponentChildren, VNode } from "preact";
 import { NoResponseError, RefusedError } from "../gateway/requests";
-import { isFinal, reloadAll, type Live } from "../loading";
+import { isPermanentError, reloadAll, type Live } from "../loading";
 import type { Write } from "../writing";
 import { Age } from "./times";
 
@@ -33,7 +33,7 @@ export function Loaded<T>({
               This is from <Age time={currentAt!} />.{" "}
             </>
           )}
-          {isFinal(error) ? <button onClick={reloadAll}>Try again</button> : "Trying again…"}
+          {isPermanentError(error) ? <button onClick={reloadAll}>Try again</button> : "Trying again…"}
         </p>
       )}
       {value !== undefined && <div class={error ? "loaded outdated" : "loaded"}>{children(value)}</div>}

@@ -1,7 +1,7 @@
 import { numberText, type ClusterEvent } from "@quorate/inspection";
 import uPlot from "uplot";
 import type { ChartScale } from "../values/chart-scale";
-import { clockText } from "./times";
+import { timeOfDayText } from "./times";
 
 export interface Line {
   readonly name: string;
@@ -11,12 +11,12 @@ export interface Line {
   readonly values: readonly (number | null)[];
 }
 
-export interface Picture {
+export interface PlotData {
   readonly times: readonly number[];
   readonly lines: readonly Line[];
   readonly scale: ChartScale;
   readonly markers: readonly ClusterEvent[];
-  readonly chosen: number | undefined;
+  readonly selectedTime: number | undefined;
 }
 
 const HEIGHT = 190;
@@ -27,9 +27,9 @@ const MARKER_SIZE = 5;
 export class Plot {
   readonly #plot: uPlot;
   readonly #resizeObserver: ResizeObserver;
-  #data: Picture;
+  #data: PlotData;
 
-  constructor(container: HTMLElement, data: Picture) {
+  constructor(container: HTMLElement, data: PlotData) {
     this.#data = data;
     this.#plot = new uPlot(
       { ...this.#options(), width: container.clientWidth, height: HEIGHT },
@@ -40,7 +40,7 @@ export class Plot {
     this.#resizeObserver.observe(container);
   }
 
-  show(data: Picture): void {
+  show(data: PlotData): void {
     this.#data = data;
     this.#plot.setData(toUplotData(data));
   }
@@ -77,7 +77,7 @@ export class Plot {
           // A label at the right edge would be cut.
           values: (plot, times) =>
             times.map((time) =>
-              plot.valToPos(time, "x") > plot.bbox.width / uPlot.pxRatio - 20 ? null : clockText(1000 * time),
+              plot.valToPos(time, "x") > plot.bbox.width / uPlot.pxRatio - 20 ? null : timeOfDayText(1000 * time),
             ),
         },
         {
@@ -103,7 +103,7 @@ export class Plot {
 
   #drawMarkers(plot: uPlot): void {
     const { ctx, bbox } = plot;
-    const { markers, chosen: selectedTime, times } = this.#data;
+    const { markers, selectedTime, times } = this.#data;
     const size = MARKER_SIZE * uPlot.pxRatio;
     const drawVerticalLine = (time: number, colour: string, dashes: number[]): number => {
       const x = plot.valToPos(Math.min(time, times.at(-1)!), "x", true);
@@ -125,7 +125,7 @@ export class Plot {
   }
 }
 
-function toUplotData({ times, lines, scale }: Picture): uPlot.AlignedData {
+function toUplotData({ times, lines, scale }: PlotData): uPlot.AlignedData {
   // A red line along the axis would look like a fault, so a zero is drawn only beside another value.
   const heights = lines.map(({ values }) =>
     values.map((value, index) =>

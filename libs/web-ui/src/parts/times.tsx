@@ -10,7 +10,7 @@ const APPROXIMATE_MS = 10_000;
 const UPPER_BOUND_ONLY_MS = 10 * 60_000;
 
 /** Returns the time of day in the browser's time zone. */
-export function clockText(time: number): string {
+export function timeOfDayText(time: number): string {
   return CLOCK.format(time);
 }
 
@@ -30,7 +30,7 @@ export function Time({
   return (
     <time dateTime={iso} title={iso}>
       {dayText(time) !== dayText(Date.now()) && `${dayText(time)}, `}
-      {clockText(time).slice(0, isVague ? 5 : 8)}
+      {timeOfDayText(time).slice(0, isVague ? 5 : 8)}
     </time>
   );
 }

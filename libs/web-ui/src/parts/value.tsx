@@ -1,4 +1,4 @@
-import { numberText, shortened, sizeText } from "@quorate/inspection";
+import { numberText, truncateText, sizeText } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import { readableValue, type ValueContext } from "../values/readable-value";
@@ -29,7 +29,7 @@ export function Value({
     <>
       <p class="buttons">
         <span class="quiet">
-          {shortened(title)}, {sizeText(value.length)}
+          {truncateText(title)}, {sizeText(value.length)}
         </span>{" "}
         {copyText !== undefined && (
           <button onClick={() => copy(copyText)}>{isCopied ? "Copied" : "Copy"}</button>

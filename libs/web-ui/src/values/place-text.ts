@@ -130,6 +130,6 @@ export function routeToKey(route: ViewRoute, key: string | undefined): ViewRoute
   return { view: "keys", prefix: route.prefix, open: expandedDirectories(route), page: route.page, key };
 }
 
-export function toggled(list: readonly string[], item: string): string[] {
+export function toggleItem(list: readonly string[], item: string): string[] {
   return list.includes(item) ? list.filter((other) => other !== item) : [...list, item];
 }

@@ -1,4 +1,4 @@
-import { shortened, sizeText } from "@quorate/inspection";
+import { truncateText, sizeText } from "@quorate/inspection";
 import { describeObject } from "@quorate/kubernetes";
 import { decodePlainText } from "./plain-text";
 
@@ -56,7 +56,7 @@ export function readableValue(value: Uint8Array, { key, ...options }: ValueConte
 /** Returns a short preview of a value: the name of a Kubernetes object, the beginning of a short text, or else the size. */
 export function previewOf(key: string, value: Uint8Array): string {
   if (value.length > PREVIEW_BYTES_MAX) return sizeText(value.length);
-  return shortened(describeObject(key, value)?.title ?? decodePlainText(value) ?? sizeText(value.length), 60);
+  return truncateText(describeObject(key, value)?.title ?? decodePlainText(value) ?? sizeText(value.length), 60);
 }
 
 function isJson(text: string): boolean {

@@ -19,7 +19,7 @@ import { Advice } from "../parts/command";
 import { Events, useEvents } from "../parts/events";
 import { Card, Table } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
-import { Sign } from "../parts/sign";
+import { StatusIcon } from "../parts/sign";
 import { Time, uptimeText } from "../parts/times";
 import { linkTo } from "../values/place-text";
 
@@ -52,7 +52,7 @@ export function ClusterView({ overview }: { readonly overview: Overview }): VNod
           <ul class="problems">
             {problems.map(({ state, subject, text, remedy }) => (
               <li class={state}>
-                <Sign tone={state} />
+                <StatusIcon tone={state} />
                 <p>
                   <b>
                     {subject}: {text}.

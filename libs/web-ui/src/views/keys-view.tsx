@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { IfReadable } from "../parts/access";
-import { Field, submitted } from "../parts/controls";
+import { Field, submitHandler } from "../parts/controls";
 import { KeyDetails } from "../parts/key-details";
 import { KeyTree } from "../parts/key-tree";
 import { Card } from "../parts/layout";
@@ -11,7 +11,7 @@ import { linkTo, routeToKey } from "../values/place-text";
 export function KeysView({ isEditing }: { readonly isEditing: boolean }): VNode {
   const route = useRoute();
   const { prefix = "", key } = route;
-  const search = submitted((field) =>
+  const search = submitHandler((field) =>
     goTo(field("as") === "key" ? routeToKey(route, field("name")) : { view: "keys", prefix: field("name") }),
   );
   return (

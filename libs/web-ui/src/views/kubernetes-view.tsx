@@ -14,13 +14,13 @@ import { useLive } from "../loading";
 import { IfReadable } from "../parts/access";
 import { FromRevision, ChangeListNotices } from "../parts/change-list";
 import { Command } from "../parts/command";
-import { Choice, Field, submitted, Toggle } from "../parts/controls";
+import { Choice, Field, submitHandler, Toggle } from "../parts/controls";
 import { Card } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
 import { useRevisionTimes } from "../parts/revision-times";
 import { WrittenAt } from "../parts/times";
 import { Differences } from "../parts/value";
-import { adjustTo, goTo, useRoute } from "../place";
+import { replaceRoute, goTo, useRoute } from "../place";
 import { quoteKeyForShell } from "../values/commands";
 import { comparisonLines } from "../values/comparison-lines";
 import { prefixRange } from "../values/key-ranges";
@@ -34,7 +34,7 @@ export function KubernetesView(): VNode {
   const route = useRoute();
   const { namespace, prefix = REGISTRY_PREFIX, noise = false } = route;
   const since = choiceOrFirst(PERIODS, route.since);
-  const search = submitted((field) =>
+  const search = submitHandler((field) =>
     goTo({ view: "kubernetes", namespace: field("namespace").trim(), prefix: field("prefix"), since, noise }),
   );
   return (
@@ -56,7 +56,7 @@ export function KubernetesView(): VNode {
           chosen={since}
           choose={(chosen) => goTo({ ...route, since: chosen, from: undefined })}
         />
-        <Toggle isOn={noise} set={(isOn) => adjustTo({ ...route, noise: isOn })}>
+        <Toggle isOn={noise} set={(isOn) => replaceRoute({ ...route, noise: isOn })}>
           Show noise: leases, events, status and managedFields
         </Toggle>
       </p>
@@ -126,9 +126,9 @@ function Changes({
         <>
           <ChangeListNotices {...list} />
           {/** A watch over HTTP can't report that it has caught up. Only a later change shows that. */}
-          {list.next <= list.firstRevision && (
+          {list.nextRevision <= list.firstRevision && (
             <p class="notice">
-              The history is read up to revision {list.next - 1} of {list.firstRevision}. Further changes
+              The history is read up to revision {list.nextRevision - 1} of {list.firstRevision}. Further changes
               appear as they are found.
             </p>
           )}

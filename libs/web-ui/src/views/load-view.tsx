@@ -4,8 +4,8 @@ import {
   RANKINGS,
   rankingTable,
   ROWS_MAX,
-  slowedTable,
-  slowTable,
+  throttlingTable,
+  slowRequestTable,
   watcherTable,
   type Overview,
 } from "@quorate/inspection";
@@ -14,7 +14,7 @@ import { Charts } from "../parts/charts";
 import { Choice, Toggle } from "../parts/controls";
 import { useEvents } from "../parts/events";
 import { Card, Table } from "../parts/layout";
-import { adjustTo, useRoute } from "../place";
+import { replaceRoute, useRoute } from "../place";
 import { choiceOrFirst } from "../values/place-text";
 
 const RANKING_ROWS = 8;
@@ -45,11 +45,11 @@ export function LoadView({ overview: { details, time } }: { readonly overview: O
           label="Sort by"
           choices={LOAD_ORDERS}
           chosen={sortBy}
-          choose={(chosen) => adjustTo({ ...route, order: chosen })}
+          choose={(chosen) => replaceRoute({ ...route, order: chosen })}
         />
         <Toggle
           isOn={rows === ROWS_MAX}
-          set={(isOn) => adjustTo({ ...route, rows: isOn ? ROWS_MAX : undefined })}
+          set={(isOn) => replaceRoute({ ...route, rows: isOn ? ROWS_MAX : undefined })}
         >
           Show {ROWS_MAX} rows
         </Toggle>
@@ -62,7 +62,7 @@ export function LoadView({ overview: { details, time } }: { readonly overview: O
         </Card>
         <Card title="Slowed down">
           <Table
-            {...slowedTable(activity, ROWS_MAX)}
+            {...throttlingTable(activity, ROWS_MAX)}
             numeric={[1, 2, 3, 4]}
             empty="Nobody was delayed or refused in the last ten seconds."
           />
@@ -70,7 +70,7 @@ export function LoadView({ overview: { details, time } }: { readonly overview: O
       </div>
       <Card title="Slow requests">
         <Table
-          {...slowTable(activity, ROWS_MAX)}
+          {...slowRequestTable(activity, ROWS_MAX)}
           numeric={[1, 4]}
           empty="No request of the last five minutes took 100 ms."
         />

@@ -1,11 +1,11 @@
 import { keyLabel, numberText, type RevisionTime } from "@quorate/inspection";
 import type { ComponentChildren, VNode } from "preact";
 import { useMemo } from "preact/hooks";
-import { LockSearch, readQueues, type Contender, type Queue } from "../gateway/locks";
+import { LockSearch, readQueues, type Contender, type LockQueue } from "../gateway/locks";
 import type { Rights } from "../gateway/rights";
 import { polled, useLive } from "../loading";
 import { WithRights } from "../parts/access";
-import { Field, submitted } from "../parts/controls";
+import { Field, submitHandler } from "../parts/controls";
 import { Card, Table } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
 import { useRevisionTimes } from "../parts/revision-times";
@@ -20,7 +20,7 @@ export function LocksView(): VNode {
   const { prefix = "" } = useRoute();
   return (
     <Card title="Locks and elections">
-      <form onSubmit={submitted((field) => goTo({ view: "locks", prefix: field("prefix") }))}>
+      <form onSubmit={submitHandler((field) => goTo({ view: "locks", prefix: field("prefix") }))}>
         <Field label="Prefix" name="prefix" value={prefix} placeholder="all keys that you may read" />
         <button>Search</button>
       </form>
@@ -31,7 +31,7 @@ export function LocksView(): VNode {
 
 function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: Rights }): VNode {
   const search = useMemo(() => new LockSearch(prefix, rights), [prefix, JSON.stringify(rights.readable)]);
-  const load = async (signal: AbortSignal): Promise<{ queues: Queue[]; isWhole: boolean }> => {
+  const load = async (signal: AbortSignal): Promise<{ queues: LockQueue[]; isWhole: boolean }> => {
     const { names, isComplete: isWhole } = await search.run(signal);
     return { queues: await readQueues(names, rights.readable, signal), isWhole };
   };
@@ -60,7 +60,7 @@ function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: R
 }
 
 function lockCells(
-  { name, contenders, length }: Queue,
+  { name, contenders, length }: LockQueue,
   times: ReadonlyMap<number, RevisionTime>,
 ): ComponentChildren[] {
   const [holder, ...waiting] = contenders as [Contender, ...Contender[]];

@@ -1,13 +1,13 @@
 import type { VNode } from "preact";
 import { session } from "../gateway/requests";
-import { submitted } from "../parts/controls";
+import { submitHandler } from "../parts/controls";
 import { Card } from "../parts/layout";
 import { WriteButton } from "../parts/loaded";
 import { useWrite } from "../writing";
 
 export function LoginView(): VNode {
   const write = useWrite();
-  const logIn = submitted((field) => write.submit(() => session.logIn(field("name"), field("password"))));
+  const logIn = submitHandler((field) => write.submit(() => session.logIn(field("name"), field("password"))));
   return (
     <main class="login">
       <h1>Quorate</h1>

@@ -4,16 +4,16 @@ import {
   keyLabel,
   numberText,
   queueTable,
-  shortened,
+  truncateText,
   type Overview,
   type QueueFacts,
 } from "@quorate/inspection";
-import { PAUSE_LIMIT_TEXT, type JobRecord, type JobState, type QueueSummary } from "@quorate/queue";
+import { PAUSE_CAVEAT_TEXT, type JobRecord, type JobState, type QueueSummary } from "@quorate/queue";
 import type { ComponentChildren, VNode } from "preact";
 import { queueNamed } from "../gateway/queues";
 import { polled, useLive } from "../loading";
 import { IfReadable } from "../parts/access";
-import { Field, Pager, submitted } from "../parts/controls";
+import { Field, Pager, submitHandler } from "../parts/controls";
 import { JobDetails } from "../parts/job-details";
 import { Card, Table } from "../parts/layout";
 import { Loaded, WriteButton, WriteFailure } from "../parts/loaded";
@@ -37,7 +37,7 @@ export function QueuesView({
   readonly isEditing: boolean;
 }): VNode {
   const { queue, job } = useRoute();
-  const search = submitted((field) => goTo({ view: "queues", queue: field("queue"), job: field("job") }));
+  const search = submitHandler((field) => goTo({ view: "queues", queue: field("queue"), job: field("job") }));
   return (
     <>
       <Card title="Work queues">
@@ -101,7 +101,7 @@ function Queue({ name, isEditing }: { readonly name: string; readonly isEditing:
     job.attempts,
     <code>{previewOf("", job.value)}</code>,
     ...(job.dueTime ? [<Time time={job.dueTime.getTime()} />] : []),
-    ...(state === "dead" ? [shortened(printable(job.reason ?? ""))] : []),
+    ...(state === "dead" ? [truncateText(printable(job.reason ?? ""))] : []),
   ];
   return (
     <Card title="Jobs">
@@ -110,7 +110,7 @@ function Queue({ name, isEditing }: { readonly name: string; readonly isEditing:
         {(counts) => <Summary name={name} summary={counts} state={state} isEditing={isEditing} />}
       </Loaded>
       <div class="list">
-        <Pager key={state} list={JOB_LIST} things="jobs" next={page.value?.next} />
+        <Pager key={state} list={JOB_LIST} itemsLabel="jobs" next={page.value?.next} />
         <Loaded live={page} to="list the jobs">
           {({ jobs }) => (
             <Table
@@ -166,7 +166,7 @@ function Summary({
       <WriteFailure write={write} to="change this queue" />
       {isPaused && (
         <p class="notice">
-          <b>This queue is paused.</b> Running jobs finish, and no others start. {PAUSE_LIMIT_TEXT}
+          <b>This queue is paused.</b> Running jobs finish, and no others start. {PAUSE_CAVEAT_TEXT}
         </p>
       )}
       {!isEditing && <p class="quiet">To pause the queue or to change a job, tick "Allow editing".</p>}

@@ -26,7 +26,7 @@ import { Choice } from "../parts/controls";
 import { useEvents } from "../parts/events";
 import { Card, Table } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
-import { adjustTo, useRoute } from "../place";
+import { replaceRoute, useRoute } from "../place";
 import { backupLines } from "../values/backup-lines";
 import { prefixRange } from "../values/key-ranges";
 import { choiceOrFirst, linkTo } from "../values/place-text";
@@ -65,7 +65,7 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
             label="Sort by"
             choices={SORT_ORDERS}
             chosen={order}
-            choose={(chosen) => adjustTo({ ...route, order: chosen })}
+            choose={(chosen) => replaceRoute({ ...route, order: chosen })}
           />
           <Prefixes prefix={prefix} order={order} />
         </IfReadable>
@@ -185,24 +185,24 @@ function prefixCells(row: UsageRow, totalBytes: number): ComponentChildren[] {
 interface OldestLeases {
   readonly leases: readonly Lease[];
   /** The result of the last listing of all leases. */
-  readonly listed: { readonly count: number; readonly oldest: readonly string[]; readonly listedAt: number };
+  readonly listing: { readonly count: number; readonly oldest: readonly string[]; readonly listedAt: number };
 }
 
 async function readOldestLeases(signal: AbortSignal, last: OldestLeases | undefined): Promise<OldestLeases> {
-  let listing = last?.listed;
+  let listing = last?.listing;
   if (!listing || listing.count <= FEW_LEASES_MAX || Date.now() - listing.listedAt >= MANY_LEASES_POLL_MS) {
     const ids = await readLeaseIds(signal);
     listing = { count: ids.length, oldest: ids.slice(0, LEASES_MAX), listedAt: Date.now() };
   }
   const leases = await Promise.all(listing.oldest.map((id) => readLease(id, true, signal)));
-  return { listed: listing, leases: leases.filter(({ leftSeconds }) => leftSeconds >= 0) };
+  return { listing, leases: leases.filter(({ leftSeconds }) => leftSeconds >= 0) };
 }
 
 function Leases(): VNode {
   const live = useLive(polled(readOldestLeases, { everyMs: LEASES_POLL_MS }), []);
   return (
     <Loaded live={live} to="list the leases">
-      {({ leases, listed: listing }) => (
+      {({ leases, listing }) => (
         <>
           <Table
             head={["Lease", "Time left", "Keys", "First key"]}

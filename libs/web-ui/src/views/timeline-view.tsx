@@ -5,7 +5,7 @@ import { Choice } from "../parts/controls";
 import { Events, useEvents } from "../parts/events";
 import { Card } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
-import { adjustTo, goTo, useRoute } from "../place";
+import { replaceRoute, goTo, useRoute } from "../place";
 import { choiceOrFirst } from "../values/place-text";
 
 const EVENTS_PER_PAGE = 100;
@@ -42,7 +42,7 @@ export function TimelineView(): VNode {
               <Events events={events.slice(0, rows)} />
               {events.length === 0 && <p class="quiet">The timeline has no such event.</p>}
               {events.length > rows && (
-                <button onClick={() => adjustTo({ ...route, rows: rows + EVENTS_PER_PAGE })}>
+                <button onClick={() => replaceRoute({ ...route, rows: rows + EVENTS_PER_PAGE })}>
                   Show earlier events
                 </button>
               )}

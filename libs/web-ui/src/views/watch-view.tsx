@@ -4,7 +4,7 @@ import { changeList, type KeyEvent } from "../gateway/watches";
 import { useLive } from "../loading";
 import { IfReadable } from "../parts/access";
 import { FromRevision, ChangeListNotices } from "../parts/change-list";
-import { Field, submitted } from "../parts/controls";
+import { Field, submitHandler } from "../parts/controls";
 import { Card, Table } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
 import { goTo, useRoute } from "../place";
@@ -18,7 +18,7 @@ export function WatchView(): VNode {
   return (
     <Card title="Changes">
       <form
-        onSubmit={submitted((field) => goTo({ view: "watch", prefix: field("prefix"), show: field("show") }))}
+        onSubmit={submitHandler((field) => goTo({ view: "watch", prefix: field("prefix"), show: field("show") }))}
       >
         <Field label="Prefix" name="prefix" value={prefix} placeholder="all keys" />
         <button name="show" value="changes">

@@ -15,13 +15,13 @@ export function encodeCaller(caller: Caller): Uint8Array {
   let bytes = encodedCallers.get(caller);
   if (bytes === undefined) {
     // A copy, because the encoder may write into shared memory.
-    bytes = new Uint8Array(wire.Caller.encode(wireCaller(caller)).finish());
+    bytes = new Uint8Array(wire.Caller.encode(callerToWire(caller)).finish());
     encodedCallers.set(caller, bytes);
   }
   return bytes;
 }
 
-export function wireCaller({ user, revision, since }: Caller): quorate.internal.v1.Caller.$Properties {
+export function callerToWire({ user, revision, since }: Caller): quorate.internal.v1.Caller.$Properties {
   return { user, revision: revision ?? 0, since: since ?? 0 };
 }
 
@@ -111,7 +111,7 @@ function commandToWire(command: AuthCommand): WireCommand {
       return { roleDelete: { role: command.name } };
     case "role-grant-permission": {
       const { name, permission } = command;
-      return { roleGrantPermission: permission ? { name, perm: wirePermission(permission) } : { name } };
+      return { roleGrantPermission: permission ? { name, perm: permissionToWire(permission) } : { name } };
     }
     case "role-revoke-permission": {
       const { key, rangeEnd } = command.range;
@@ -122,7 +122,7 @@ function commandToWire(command: AuthCommand): WireCommand {
   }
 }
 
-export function wirePermission({ access, key, rangeEnd }: KeyPermission): authpb.Permission.$Properties {
+export function permissionToWire({ access, key, rangeEnd }: KeyPermission): authpb.Permission.$Properties {
   return { permType: WIRE_ACCESS[access], key, ...(rangeEnd && { rangeEnd }) };
 }
 

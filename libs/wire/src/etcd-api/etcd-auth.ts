@@ -1,7 +1,7 @@
 import { createAuthState, type AuthState, type Role, type User } from "@quorate/auth";
 import { compareBytes, readUint64, decodeUtf8, utf8, writeUint64 } from "@quorate/base";
 import { authpb, decodeMessage } from "@quorate/protocol";
-import { permissionFromWire, wirePermission } from "./auth";
+import { permissionFromWire, permissionToWire } from "./auth";
 
 interface EtcdRow {
   readonly key: Uint8Array;
@@ -67,7 +67,7 @@ function encodeUserRow({ name, passwordHash, roles, noPassword }: User): EtcdRow
 
 function encodeRoleRow({ name, permissions }: Role): EtcdRow {
   const key = utf8(name);
-  const keyPermission = permissions.map(wirePermission);
+  const keyPermission = permissions.map(permissionToWire);
   return { key, value: authpb.Role.encode({ name: key, keyPermission }).finish() };
 }
 

@@ -81,7 +81,7 @@ export class ResponseEncoder {
   }
 
   /** Returns the encoder for responses in the name of another member, or this one if `memberId` is `undefined`. */
-  as(memberId: bigint | undefined): ResponseEncoder {
+  forMember(memberId: bigint | undefined): ResponseEncoder {
     if (memberId === undefined || memberId === this.origin.memberId) return this;
     const cached = this.#encodersByMember.get(memberId);
     if (cached !== undefined) return cached;

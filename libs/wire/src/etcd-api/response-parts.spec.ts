@@ -5,7 +5,7 @@ import type {
   ResponseOp,
   Revision,
   TxnResponse,
-  UnreadRanges,
+  UnreadRangeReader,
 } from "@quorate/mvcc";
 import * as fc from "fast-check";
 import { etcdserverpb } from "@quorate/protocol";
@@ -57,7 +57,7 @@ const { txn } = fc.letrec<{ txn: TxnResponse; op: ResponseOp }>((tie) => ({
   ),
 }));
 
-const ALL_READ = undefined as unknown as UnreadRanges;
+const ALL_READ = undefined as unknown as UnreadRangeReader;
 const txnParts = (response: TxnResponse) => responseParts({ kind: "txn", response }, ALL_READ);
 const deletionParts = (response: DeleteRangeResponse) =>
   responseParts({ kind: "delete-range", response }, ALL_READ);
@@ -113,7 +113,7 @@ describe("a response in parts", () => {
       *measure() {
         for (;;) yield [kv];
       },
-    } as unknown as UnreadRanges;
+    } as unknown as UnreadRangeReader;
     const op = { kind: "range", response: { unread: {} } } as ResponseOp;
     const parts = [...responseParts(op, endless)].filter((part) => part !== undefined);
     expect(parts.map((size) => Math.floor(Number(size) / 2 ** 29))).toEqual([4]);

@@ -7,7 +7,7 @@ import {
   type RangeResponse,
   type ResponseOp,
   type StoredVersion,
-  type UnreadRanges,
+  type UnreadRangeReader,
 } from "@quorate/mvcc";
 import { fieldSize, leaseSize, numberSize, PartWriter, repeatedSize } from "@quorate/protocol";
 
@@ -76,7 +76,7 @@ function kvsOf(op: KeyOp): readonly KeyValue[] {
   }
 }
 
-export function* responseParts(op: ResponseOp, ranges: UnreadRanges): ResponseParts {
+export function* responseParts(op: ResponseOp, ranges: UnreadRangeReader): ResponseParts {
   const response = new MeasuredResponse(ranges);
   const totalBytes = yield* response.measure(op);
   // A size of 0 means a lost response. A range is empty if its keys were deleted before the gateway asked for it in parts.
@@ -148,7 +148,7 @@ class MeasuredResponse {
   /** The fields `more` and `count` of each range. */
   readonly #trailers = new Map<ResponseOp, RangeTrailer>();
 
-  constructor(private readonly ranges: UnreadRanges) {}
+  constructor(private readonly ranges: UnreadRangeReader) {}
 
   /** @returns The size of the response without its header. */
   *measure(op: ResponseOp): Generator<undefined, number> {

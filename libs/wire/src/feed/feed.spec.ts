@@ -12,7 +12,7 @@ import {
   encodeHistoryCompacted,
   encodeHistoryEvents,
   encodeHistoryRequest,
-  type FedEvent,
+  type EventWithPrevious,
 } from "./feed";
 
 const revision = (value: number): Revision => value as Revision;
@@ -28,7 +28,7 @@ function keyValue(key: string, modRevision: number, value: string, lease = NO_LE
   };
 }
 
-function put(key: string, main: number, value: string, prev?: KeyValue): FedEvent {
+function put(key: string, main: number, value: string, prev?: KeyValue): EventWithPrevious {
   const event: Event = {
     kind: "put",
     main: revision(main),
@@ -40,7 +40,7 @@ function put(key: string, main: number, value: string, prev?: KeyValue): FedEven
   return { event, prevKv: prev };
 }
 
-function deletion(key: string, main: number, prev: KeyValue): FedEvent {
+function deletion(key: string, main: number, prev: KeyValue): EventWithPrevious {
   const kv = { ...keyValue(key, main, ""), createRevision: revision(0), version: 0 };
   return {
     event: {

@@ -21,13 +21,13 @@ import {
 } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { EventPosition, WatchEvent } from "@quorate/watch";
-import { knownMember, termFromWire } from "../raft-numbers";
+import { optionalMemberId, termFromWire } from "../raft-numbers";
 import { keyValueSize, writeKeyValue } from "../etcd-api/response-parts";
 
 const wire = quorate.internal.v1;
 
 /** An event, with the previous version of the key if it must be sent. */
-export interface FedEvent {
+export interface EventWithPrevious {
   readonly event: Event;
   readonly prevKv: KeyValue | undefined;
 }
@@ -129,7 +129,7 @@ export type HistoryResponse =
     };
 
 /** Encodes a batch of the feed. It copies each value once, into memory that can be transferred to another thread. */
-export function encodeFeedBatch(head: FeedBatchHead, events: readonly FedEvent[]): Uint8Array {
+export function encodeFeedBatch(head: FeedBatchHead, events: readonly EventWithPrevious[]): Uint8Array {
   const { prevRevision, revision, compactRevision, term, authVersion, changedPrefixes = [] } = head;
   const bare = Number(head.bare);
   const withoutPrevious = Number(head.withoutPrevious === true);
@@ -221,7 +221,7 @@ export function decodeFeedPosition(bytes: Uint8Array): FeedPosition {
     clusterId: unsignedId(message.clusterId),
     memberId: unsignedId(message.memberId) as MemberId,
     term: termFromWire(message.term),
-    leader: knownMember(message.leader),
+    leader: optionalMemberId(message.leader),
     revision: revisionOf(message.revision),
     compactRevision: saturatingNumber(message.compactRevision) as Revision,
     isAuthEnabled: message.authEnabled,
@@ -285,7 +285,7 @@ export interface HistoryHead extends AuthStamp {
   readonly skipped?: number;
 }
 
-export function encodeHistoryEvents(head: HistoryHead, events: readonly FedEvent[]): Uint8Array {
+export function encodeHistoryEvents(head: HistoryHead, events: readonly EventWithPrevious[]): Uint8Array {
   const { next, users = null } = head;
   const start = wire.HistoryResponse.encode({ ...head, next: next.main, nextSub: next.sub, users }).finish();
   const writer = new PartWriter(start.length + feedEventsSize(events));
@@ -319,7 +319,7 @@ export function decodeHistoryResponse(bytes: Uint8Array): HistoryResponse {
 /** The field of the events in FeedBatch and in HistoryResponse. */
 const EVENTS_FIELD = 5;
 
-function writeFeedEvent(writer: PartWriter, { event, prevKv }: FedEvent): void {
+function writeFeedEvent(writer: PartWriter, { event, prevKv }: EventWithPrevious): void {
   const headBytes = headSize(event);
   const eventBytes = headBytes + previousSize(prevKv);
   writer.begin(EVENTS_FIELD, fieldSize(eventBytes) + numberSize(headBytes));
@@ -330,7 +330,7 @@ function writeFeedEvent(writer: PartWriter, { event, prevKv }: FedEvent): void {
   writer.number(2, headBytes);
 }
 
-function feedEventsSize(events: readonly FedEvent[]): number {
+function feedEventsSize(events: readonly EventWithPrevious[]): number {
   let size = 0;
   for (const { event, prevKv } of events) {
     const headBytes = headSize(event);

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
-import { around } from "@quorate/testing";
+import { boundaryValues } from "@quorate/testing";
 import * as fc from "fast-check";
 import { DecodeError, etcdserverpb, quorate } from "@quorate/protocol";
 import { encodeAuthCommand } from "../etcd-api/auth";
@@ -42,7 +42,7 @@ describe("command batches", () => {
 
   // From each of these sizes on, a length takes one byte more: first the length of the command, then that of the
   // request in it.
-  it.each(around(2 ** 7 - 2, 2 ** 7, 2 ** 14 - 3, 2 ** 14, 2 ** 21 - 4, 2 ** 21))(
+  it.each(boundaryValues(2 ** 7 - 2, 2 ** 7, 2 ** 14 - 3, 2 ** 14, 2 ** 21 - 4, 2 ** 21))(
     "encode a request of %i bytes",
     (size) => {
       const commands: readonly RawCommand[] = [

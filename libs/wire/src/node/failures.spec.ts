@@ -1,20 +1,20 @@
 import { quorate } from "@quorate/protocol";
-import { failureFromWire, failureOf, mayFollowEffect, wireFailure } from "./failures";
+import { failureFromWire, failureOf, mayHaveTakenEffect, failureToWire } from "./failures";
 
 const { Failure } = quorate.internal.v1;
 const mayHaveEffect = (sent: quorate.internal.v1.Failure.$Properties): boolean =>
-  mayFollowEffect(failureFromWire(Failure.decode(Failure.encode(sent).finish())));
+  mayHaveTakenEffect(failureFromWire(Failure.decode(Failure.encode(sent).finish())));
 
 describe("a request that has failed", () => {
   const voided = failureOf({ code: "voided", index: 7 });
 
   it("may have taken effect after an internal error", () => {
-    expect(mayHaveEffect(wireFailure({ code: "internal", detail: "disk on fire" }))).toBe(true);
-    expect(mayHaveEffect(wireFailure(failureOf({ code: "key-not-found" })))).toBe(false);
+    expect(mayHaveEffect(failureToWire({ code: "internal", detail: "disk on fire" }))).toBe(true);
+    expect(mayHaveEffect(failureToWire(failureOf({ code: "key-not-found" })))).toBe(false);
   });
 
   it("has had no effect if it was voided, whatever the text says", () => {
-    expect(mayHaveEffect(wireFailure({ ...voided, detail: "other words" }))).toBe(false);
+    expect(mayHaveEffect(failureToWire({ ...voided, detail: "other words" }))).toBe(false);
   });
 
   it("may have taken effect if only its text says that it was voided", () => {

@@ -53,11 +53,11 @@ function voidedText(index: number): string {
 }
 
 /** Whether the request may have taken effect. A member may fail to encode the response of a write that it has applied. */
-export function mayFollowEffect({ code, isVoided }: Failure): boolean {
+export function mayHaveTakenEffect({ code, isVoided }: Failure): boolean {
   return code === "internal" && isVoided !== true;
 }
 
-export function wireFailure({
+export function failureToWire({
   code,
   detail,
   isVoided,

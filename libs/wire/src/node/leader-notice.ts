@@ -1,21 +1,21 @@
-import { parseSideState, SIDE_STATE_NAMES, type SideReport, type Surroundings } from "@quorate/lifecycle";
+import { parseSideState, SIDE_STATE_NAMES, type SideReport, type PeerGossip } from "@quorate/lifecycle";
 import type { Ancestor, Lineage, Origin } from "@quorate/lineage";
 import { toSafeCounter, decodeMessage, quorate, revisionOf, unsignedId, wireId } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
-import { knownMember, termFromWire } from "../raft-numbers";
-import type { Room } from "./room";
-import { memberFromWire, wireMember, type NodeMember } from "./node-status";
+import { optionalMemberId, termFromWire } from "../raft-numbers";
+import type { StoreCapacity } from "./room";
+import { memberFromWire, memberToWire, type NodeMember } from "./node-status";
 
 const wire = quorate.internal.v1;
 
 /** A node's view of who leads. */
-export interface LeaderNotice extends Surroundings {
+export interface LeaderNotice extends PeerGossip {
   readonly sender: MemberId;
   readonly term: Term;
   readonly leader: MemberId | undefined;
   /** The sender's own attributes, so that every member can list all members. */
   readonly member: NodeMember | undefined;
-  readonly room?: Room | undefined;
+  readonly room?: StoreCapacity | undefined;
   readonly isFullOfLeases?: boolean;
   /** See `leaderLostAfterMs`. */
   readonly leaderLostAfterMs: number;
@@ -29,7 +29,7 @@ export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
     sender: wireId(sender),
     term,
     leader: wireId(leader ?? 0n),
-    member: member === undefined ? null : wireMember(member),
+    member: member === undefined ? null : memberToWire(member),
     room: room ?? null,
     isFullOfLeases: notice.isFullOfLeases || null,
     leaderLostAfterMs: notice.leaderLostAfterMs,
@@ -54,7 +54,7 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
   return {
     sender: unsignedId(message.sender) as MemberId,
     term: termFromWire(message.term),
-    leader: knownMember(message.leader),
+    leader: optionalMemberId(message.leader),
     member: message.member ? memberFromWire(message.member) : undefined,
     ...(message.room && { room: storeCapacityFromWire(message.room) }),
     ...(message.isFullOfLeases && { isFullOfLeases: true }),
@@ -190,11 +190,11 @@ function rivalFromWire({
   url,
   isSuccessor,
   isUnrelated,
-}: quorate.internal.v1.Rival.$Properties): Surroundings["rival"] {
+}: quorate.internal.v1.Rival.$Properties): PeerGossip["rival"] {
   return { url: url ?? "", isSuccessor: isSuccessor === true, isUnrelated: isUnrelated === true };
 }
 
-function storeCapacityFromWire(room: quorate.internal.v1.Room.$Properties): Room {
+function storeCapacityFromWire(room: quorate.internal.v1.Room.$Properties): StoreCapacity {
   return {
     revision: toSafeCounter(room.revision ?? 0, "revision"),
     quotaBytes: toSafeCounter(room.quotaBytes ?? 0, "quota_bytes"),
@@ -211,7 +211,7 @@ function storeCapacityFromWire(room: quorate.internal.v1.Room.$Properties): Room
  *
  * @param last `undefined` if the sender has sent no notice yet.
  */
-export function isLateNotice(
+export function isStaleNotice(
   notice: Pick<LeaderNotice, "term">,
   last: Pick<LeaderNotice, "term" | "leader"> | undefined,
 ): boolean {

@@ -11,8 +11,8 @@ import {
 import { isStandby, roleOfLearnerFlag, type MemberRole } from "@quorate/quorum";
 import type { MemberId, Term } from "@quorate/raft";
 import type { ClusterMember, MembershipChange, MembershipRequest } from "@quorate/state-machine";
-import { memberFromWire, wireMember, type NodeMember } from "./node-status";
-import { knownMember, termFromWire } from "../raft-numbers";
+import { memberFromWire, memberToWire, type NodeMember } from "./node-status";
+import { optionalMemberId, termFromWire } from "../raft-numbers";
 import type { SiteChangeRequest } from "./site-order";
 
 const wire = quorate.internal.v1;
@@ -97,7 +97,7 @@ export function encodeMembershipResult({ clusterId, raftTerm, members }: Members
   return wire.MembershipResult.encode({
     clusterId: wireId(clusterId),
     raftTerm,
-    members: members.map(wireMember),
+    members: members.map(memberToWire),
   }).finish();
 }
 
@@ -276,8 +276,8 @@ function changeFromWire(entry: WireEntry): MembershipChange {
 }
 
 function admissionFromWire(admit: quorate.internal.v1.AdmitMember.$Properties): MembershipChange {
-  const replaces = knownMember(admit.replaces ?? 0);
-  const former = knownMember(admit.former ?? 0);
+  const replaces = optionalMemberId(admit.replaces ?? 0);
+  const former = optionalMemberId(admit.former ?? 0);
   const standing = (["joining", "spare", "standby"] as const).find((name) => admit[name]);
   const member: ClusterMember = {
     ...clusterMemberFromWire(admit.member),
@@ -291,7 +291,7 @@ function clusterMemberToWire(
   member: ClusterMember,
   role: MemberRole,
 ): quorate.internal.v1.NodeMember.$Properties {
-  return wireMember({ ...member, role });
+  return memberToWire({ ...member, role });
 }
 
 function clusterMemberFromWire(

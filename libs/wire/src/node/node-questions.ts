@@ -3,11 +3,11 @@ import { ParcelKind } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
 import { decodeMessage, quorate, saturatingNumber, signedId, wireId } from "@quorate/protocol";
-import { encodeNodeStatus, statusFromWire, wireStatus, type NodeStatus } from "./node-status";
+import { encodeNodeStatus, statusFromWire, statusToWire, type NodeStatus } from "./node-status";
 
 const wire = quorate.internal.v1;
 
-export type NodeQuestion =
+export type NodeQuery =
   | { readonly kind: "status" }
   /** Requests the status reports that the member keeps. The response is a {@link StatusWithReports}. */
   | { readonly kind: "notes" }
@@ -69,14 +69,14 @@ export interface ExpiredLease {
 }
 
 /** The parcel kind of queries. A query that comes as a parcel and requests only the status gets a parcel of {@link NODE_STATUSES} as its response. */
-export const NODE_QUESTIONS = new ParcelKind<NodeQuestion>(encodeNodeQuestion);
+export const NODE_QUERIES = new ParcelKind<NodeQuery>(encodeNodeQuery);
 export const NODE_STATUSES = new ParcelKind<NodeStatus>(encodeNodeStatus);
 
-export function encodeNodeQuestion(query: NodeQuestion): Uint8Array {
+export function encodeNodeQuery(query: NodeQuery): Uint8Array {
   return wire.NodeStatusRequest.encode(queryToWire(query)).finish();
 }
 
-function queryToWire(query: NodeQuestion): quorate.internal.v1.NodeStatusRequest.$Properties {
+function queryToWire(query: NodeQuery): quorate.internal.v1.NodeStatusRequest.$Properties {
   switch (query.kind) {
     case "status":
       return {};
@@ -96,7 +96,7 @@ function queryToWire(query: NodeQuestion): quorate.internal.v1.NodeStatusRequest
 }
 
 /** @throws {DecodeError} */
-export function decodeNodeQuestion(bytes: Uint8Array): NodeQuestion {
+export function decodeNodeQuery(bytes: Uint8Array): NodeQuery {
   const { metrics, expiredAfter, note, notes, timeline, backups } = decodeMessage(
     "NodeStatusRequest",
     wire.NodeStatusRequest,
@@ -124,7 +124,7 @@ export function encodeNodeQueryResponse(
   { notes = [], metrics, timeline, backups, expired }: NodeQueryResult,
 ): Uint8Array {
   return wire.NodeStatus.encode({
-    ...wireStatus(status),
+    ...statusToWire(status),
     notes: [...notes],
     metrics: metrics ?? null,
     timeline: timeline ?? null,

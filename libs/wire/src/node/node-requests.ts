@@ -15,12 +15,12 @@ import {
 import type { MemberId, Term } from "@quorate/raft";
 import type { CommandCost } from "@quorate/state-machine";
 import { responsePartRequestFromWire, responsePartRequestToWire, type ResponsePartRequest } from "./answer-parts";
-import { callerFromWire, wireCaller } from "../etcd-api/auth";
+import { callerFromWire, callerToWire } from "../etcd-api/auth";
 import { encodeCommandBatch, type RawCommand, type RawRead } from "../log/commands";
 import { decodeLeaseKeepAliveRequest, decodeLeaseTimeToLiveRequest } from "../etcd-api/etcd-requests";
-import { failureFromWire, wireFailure, type Failure } from "./failures";
+import { failureFromWire, failureToWire, type Failure } from "./failures";
 import { stampedCommandsFromWire, type StampedCommands } from "./stamped-commands";
-import { knownMember, termFromWire } from "../raft-numbers";
+import { optionalMemberId, termFromWire } from "../raft-numbers";
 
 const wire = quorate.internal.v1;
 type WireResult = quorate.internal.v1.Result.$Properties;
@@ -214,7 +214,7 @@ export function decodeProposeRequest(bytes: Uint8Array): ProposeRequest {
     batch: message.batch,
     gateway: unsignedId(message.gateway),
     sequence: toSafeCounter(message.sequence, "sequence"),
-    answerAs: knownMember(message.answerAs),
+    answerAs: optionalMemberId(message.answerAs),
     ...(message.leavesUnread && { leavesUnread: true }),
     ...(message.traces.length > 0 && { traces: commandTracesFromWire(message.traces) }),
     ...(message.stamps.length > 0 && { stamps: message.stamps.map(stampedCommandsFromWire) }),
@@ -259,7 +259,7 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
     reads,
     serializable,
     ...(minRevision > 0 && { minRevision }),
-    answerAs: knownMember(answerAs),
+    answerAs: optionalMemberId(answerAs),
     takesLarge,
   };
   let length: ReadRequest["length"];
@@ -318,11 +318,11 @@ export function decodeLeaseRequest(bytes: Uint8Array): LeaseRequest<LeaseQuery> 
       return { kind: "time-to-live", ...decodeLeaseTimeToLiveRequest(query.timeToLive), ...uncheckedFlag };
     throw new DecodeError("RawLeaseQuery", "its kind is not known");
   });
-  return { queries, answerAs: knownMember(message.answerAs) };
+  return { queries, answerAs: optionalMemberId(message.answerAs) };
 }
 
 function readToWire({ kind, bytes, caller }: RawRead): quorate.internal.v1.RawRead.$Properties {
-  const encodedCaller = caller === undefined ? null : wireCaller(caller);
+  const encodedCaller = caller === undefined ? null : callerToWire(caller);
   // The usual kind gets an object of a fixed shape.
   if (kind === "slice") return { slice: bytes, caller: encodedCaller };
   return { [kind === "lease-access" ? "leaseAccess" : kind]: bytes, caller: encodedCaller };
@@ -362,7 +362,7 @@ function resultFromWire(message: WireResult): Result {
 }
 
 function outcomeToWire(result: Result): WireResult {
-  if (!result.ok) return { failure: wireFailure(result.failure) };
+  if (!result.ok) return { failure: failureToWire(result.failure) };
   const { bytes, next, large } = result;
   if (large !== undefined) return { large: { header: bytes, id: wireId(large) } };
   return next === undefined ? { ok: bytes } : { partial: { response: bytes, next } };
@@ -390,7 +390,7 @@ function refusalFromWire(message: WireRefused): Refusal {
   return {
     reason: REASONS.get(message.reason ?? 0) ?? "unspecified",
     term: termFromWire(message.term ?? 0),
-    leader: knownMember(message.leader ?? 0),
+    leader: optionalMemberId(message.leader ?? 0),
   };
 }
 

@@ -20,7 +20,7 @@ import {
 } from "@quorate/quorum";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { Alarm } from "@quorate/state-machine";
-import { knownMember, termFromWire } from "../raft-numbers";
+import { optionalMemberId, termFromWire } from "../raft-numbers";
 
 const wire = quorate.internal.v1;
 
@@ -97,16 +97,16 @@ export interface NodeMember extends StandbyFlag {
 }
 
 export function encodeNodeStatus(status: NodeStatus): Uint8Array {
-  return wire.NodeStatus.encode(wireStatus(status)).finish();
+  return wire.NodeStatus.encode(statusToWire(status)).finish();
 }
 
-export function wireStatus(status: NodeStatus): quorate.internal.v1.NodeStatus.$Properties {
+export function statusToWire(status: NodeStatus): quorate.internal.v1.NodeStatus.$Properties {
   return {
     ...status,
     clusterId: wireId(status.clusterId),
     memberId: wireId(status.memberId),
     leader: wireId(status.leader ?? 0n),
-    members: status.members.map(wireMember),
+    members: status.members.map(memberToWire),
     incomingVoters: status.joint?.incoming.map(wireId) ?? [],
     outgoingVoters: status.joint?.outgoing.map(wireId) ?? [],
     alarms: status.alarms.map(wireAlarm),
@@ -127,7 +127,7 @@ export function statusFromWire(message: quorate.internal.v1.NodeStatus): NodeSta
     clusterId: unsignedId(message.clusterId),
     memberId: unsignedId(message.memberId) as MemberId,
     term: termFromWire(message.term),
-    leader: knownMember(message.leader),
+    leader: optionalMemberId(message.leader),
     lastIndex: toSafeCounter(message.lastIndex, "last_index") as LogIndex,
     ...(saturatingNumber(message.lastTerm) > 0 && { lastTerm: termFromWire(message.lastTerm) }),
     ...(message.outgoingVoters.length > 0 && {
@@ -171,7 +171,7 @@ export function statusFromWire(message: quorate.internal.v1.NodeStatus): NodeSta
 }
 
 /** Converts a member to its protobuf form, for the status and for other messages. */
-export function wireMember(member: NodeMember): quorate.internal.v1.NodeMember.$Properties {
+export function memberToWire(member: NodeMember): quorate.internal.v1.NodeMember.$Properties {
   return {
     id: wireId(member.id),
     name: member.name,

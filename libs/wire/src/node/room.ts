@@ -1,5 +1,5 @@
 /** The space that is left in the store. A leader reports it to gateways if it compacts in the mode "space". */
-export interface Room {
+export interface StoreCapacity {
   /** The figures include the writes up to this revision. */
   readonly revision: number;
   readonly quotaBytes: number;
@@ -20,11 +20,11 @@ const RESERVED_FRACTION = 0.15;
 export function reservedStoreBytes({
   historyBytes,
   freeBytes,
-}: Pick<Room, "historyBytes" | "freeBytes">): number {
+}: Pick<StoreCapacity, "historyBytes" | "freeBytes">): number {
   return RESERVED_FRACTION * (historyBytes + freeBytes);
 }
 
 /** True if history takes a notable part of the quota. Otherwise the current keys fill the store. Waiting for a compaction doesn't help then, so the alarm NOSPACE is the right reaction. */
-export function isHistoryToBlame(historyBytes: number, quotaBytes: number): boolean {
+export function wouldCompactionHelp(historyBytes: number, quotaBytes: number): boolean {
   return historyBytes >= HISTORY_FRACTION_MIN * quotaBytes;
 }

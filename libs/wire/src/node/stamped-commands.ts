@@ -3,7 +3,7 @@ import { decodeRawCommandBatch, encodeCommandBatch } from "../log/commands";
 
 type Headers = Readonly<Record<string, string>>;
 
-/** A run of consecutive commands in a proposal that came in one message of a client, with that message's stamp. See `WriteStamp`. */
+/** A run of consecutive commands in a proposal that came in one message of a client, with that message's stamp. See `WriteSequence`. */
 export interface StampedCommands {
   /** The position of the first command in the batch, from 0. */
   readonly position: number;

@@ -49,7 +49,7 @@ export function partRangeFromWire(field: quorate.raft.v1.PartRange.$Properties |
 }
 
 /** Returns the header that says how long the sender needed to read its response. Without it, the receiver would take a slow disk for a congested link. */
-export function readingHeaders(ms: number): Record<string, string> {
+export function readTimeHeaders(ms: number): Record<string, string> {
   return { [READ_TIME_HEADER]: String(Math.floor(ms)) };
 }
 

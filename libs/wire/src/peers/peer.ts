@@ -64,8 +64,8 @@ export function encodePeerEnvelope(envelope: PeerEnvelope): Uint8Array {
 }
 
 /** Encodes an envelope into a shared buffer. The bytes are valid until the next message is encoded. */
-export function lendPeerEnvelope(envelope: PeerEnvelope): Uint8Array {
-  return writePeerEnvelope(envelope).lend();
+export function encodePeerEnvelopeBorrowed(envelope: PeerEnvelope): Uint8Array {
+  return writePeerEnvelope(envelope).finishWithoutCopy();
 }
 
 function writePeerEnvelope(envelope: PeerEnvelope): RecycledWriter {

@@ -1,6 +1,6 @@
 import {
   ANONYMOUS_INBOX,
-  eventsBelow,
+  prefixEventsSubject,
   SERVICE_NAME,
   SERVICE_QUEUE,
   type ApiService,
@@ -9,7 +9,7 @@ import {
   operationNames,
   OPERATIONS,
 } from "@quorate/protocol";
-import { isReplySubject, isServiceInbox, Subjects, type NodeOperation } from "./subjects";
+import { isAllowedReplySubject, isServiceInbox, Subjects, type NodeOperation } from "./subjects";
 
 /** The role of a broker user. A process may have several: `quorate member` is a node, a gateway and a fan-out. */
 export type BrokerRole = (typeof BROKER_ROLES)[number];
@@ -92,17 +92,17 @@ const NODE_OPERATIONS: Readonly<Record<NodeOperation, readonly BrokerRole[]>> = 
  * The groups of public subjects. Operators (`admin`) may call every method. Clients may call all methods of some groups, and of the others
  * those that `OPERATIONS` opens to them.
  */
-const API_GROUPS: Readonly<Record<ApiService, { readonly client: readonly string[]; readonly by: Server }>> =
+const API_GROUPS: Readonly<Record<ApiService, { readonly client: readonly string[]; readonly servedBy: Server }>> =
   {
-    kv: { client: ["*"], by: "gateway" },
-    lease: { client: ["*"], by: "gateway" },
-    auth: { client: ["*"], by: "gateway" },
-    lock: { client: ["*"], by: "gateway" },
-    election: { client: ["*"], by: "gateway" },
-    cluster: { client: methodsForClients("cluster"), by: "gateway" },
-    maintenance: { client: methodsForClients("maintenance"), by: "gateway" },
-    watch: { client: ["create"], by: "fanout" },
-    backup: { client: [], by: "backup" },
+    kv: { client: ["*"], servedBy: "gateway" },
+    lease: { client: ["*"], servedBy: "gateway" },
+    auth: { client: ["*"], servedBy: "gateway" },
+    lock: { client: ["*"], servedBy: "gateway" },
+    election: { client: ["*"], servedBy: "gateway" },
+    cluster: { client: methodsForClients("cluster"), servedBy: "gateway" },
+    maintenance: { client: methodsForClients("maintenance"), servedBy: "gateway" },
+    watch: { client: ["create"], servedBy: "fanout" },
+    backup: { client: [], servedBy: "backup" },
   };
 
 function methodsForClients(service: ApiService): string[] {
@@ -164,7 +164,7 @@ const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) =
     subscribe(["fanout"], `${api}.watch.stream.*`),
   ],
   api: ({ api }) =>
-    entriesOf(API_GROUPS).flatMap(([service, { client, by }]) => [
+    entriesOf(API_GROUPS).flatMap(([service, { client, servedBy: by }]) => [
       ...client.map((method) => publish(["client"], `${api}.${service}.${method}`)),
       publish(["admin"], `${api}.${service}.${by === "fanout" ? "create" : "*"}`),
       subscribe([by], `${api}.${service}.${by === "fanout" ? "create" : "*"}`, {
@@ -238,7 +238,7 @@ export function brokerPermissions(cluster: ClusterName, brokerUser: BrokerUser):
     api: `quorate.${cluster}`,
     self: brokerUser.member ?? "*",
     user: brokerUser.user,
-    events: brokerUser.eventPrefixes?.map((prefix) => eventsBelow(subjects, prefix)!) ?? [subjects.anyEvent],
+    events: brokerUser.eventPrefixes?.map((prefix) => prefixEventsSubject(subjects, prefix)!) ?? [subjects.anyEvent],
   };
   const granted = [...Object.values(GRANTS).flatMap((grants) => grants(context)), ...DISCOVERY].filter(
     ({ roles }) => roles.some((role) => brokerUser.roles.includes(role)),
@@ -280,7 +280,7 @@ export function brokerUserOptions(cluster: ClusterName, brokerUser: BrokerUser):
   return {
     inboxPrefix,
     acceptsReply: (reply, subject) =>
-      isReplySubject(reply) && (subject.startsWith("q.") || !isServiceInbox(reply)),
+      isAllowedReplySubject(reply) && (subject.startsWith("q.") || !isServiceInbox(reply)),
     needs: {
       publish: publishing.filter((subject) => !CHOSEN_BY_CLIENTS.test(subject)),
       subscribe: subscribing.map(({ subject }) => subject),

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import { ClusterNameError, EVENT_SUBJECT_CHARACTERS_MAX, parseClusterName } from "@quorate/protocol";
-import { respondingMember, isReplySubject, isWatchStream, senderOf, Subjects } from "./subjects";
+import { respondingMember, isAllowedReplySubject, isWatchStream, senderOf, Subjects } from "./subjects";
 
 describe("parseClusterName", () => {
   it.each(["a", "Prod_eu-1", "x".repeat(64)])("takes %s", (name) => {
@@ -90,7 +90,7 @@ describe("isReplySubject", () => {
 
   it.each([`${subjects.inbox("U1")}.x.r.0`, `${subjects.nodeInbox("U1")}.x.r.0`, "_INBOX.x.r0", "mine.x"])(
     "allows answers to %s",
-    (reply) => expect(isReplySubject(reply)).toBe(true),
+    (reply) => expect(isAllowedReplySubject(reply)).toBe(true),
   );
 
   it.each([
@@ -103,7 +103,7 @@ describe("isReplySubject", () => {
     "q.other.raft.1.2",
     "q.prod.inbox",
   ])("refuses answers to %s, which the cluster's own messages use", (reply) =>
-    expect(isReplySubject(reply)).toBe(false),
+    expect(isAllowedReplySubject(reply)).toBe(false),
   );
 });
 

@@ -122,7 +122,7 @@ export class Subjects extends PublicSubjects {
 }
 
 /** True if a response may be sent to `reply`. The requester chooses this subject. It could name an internal subject where only the responding process may publish, and so forge a message between members. So responses go only to inboxes and to subjects outside the cluster. */
-export function isReplySubject(reply: string): boolean {
+export function isAllowedReplySubject(reply: string): boolean {
   return !/^(?:q|quorate)\.[^.]*\.(?!inbox\.)/.test(reply);
 }
 

@@ -6,7 +6,7 @@
 import type { BackupCatalog, BackupRecord } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { isSameCluster } from "@quorate/lineage";
-import type { Doubt } from "../agent-status";
+import type { UnconfirmedReason } from "../agent-status";
 import type { ClusterView } from "../source/backup-source";
 import type { WallClock } from "../wall-clock";
 
@@ -54,13 +54,13 @@ export class BackupEvidence {
   }
 
   /** True if the last view with a leader may be of another history than the one that the catalog follows. */
-  get isMisfit(): boolean {
+  get isHistoryMismatch(): boolean {
     return this.#leaderSeenAt > -Infinity && !this.#matchesHistory;
   }
 
   /** True if a broken chain means that backups were lost: the history was once restorable, or has backups that aren't. */
-  get hasLoss(): boolean {
-    return this.#syncHistory().reached !== undefined || (this.dependencies.catalog.own?.made.length ?? 0) > 0;
+  get hadBackups(): boolean {
+    return this.#syncHistory().reached !== undefined || (this.dependencies.catalog.ownHistory?.ownBackups.length ?? 0) > 0;
   }
 
   /**
@@ -68,7 +68,7 @@ export class BackupEvidence {
    *
    * @param last The newest backup of the cluster's history before the view was taken.
    */
-  saw(view: ClusterView, last: BackupRecord | undefined): void {
+  observe(view: ClusterView, last: BackupRecord | undefined): void {
     const { catalog, clock, listingFault } = this.dependencies;
     const { running, newestRestorable } = catalog;
     const at = clock.now();
@@ -88,7 +88,7 @@ export class BackupEvidence {
   }
 
   /** Why the cluster doesn't count as backed up, or `undefined` if it does. */
-  get doubt(): Doubt | undefined {
+  get unconfirmedReason(): UnconfirmedReason | undefined {
     const { clock, listingFault, targetFault } = this.dependencies;
     const since = clock.now() - LEADER_UNSEEN_MS;
     if (this.#lastResponseAt <= since) return { reason: "no-member", text: "no member answers" };
@@ -117,11 +117,11 @@ export class BackupEvidence {
 
   /** Says why the own history can't be restored as far as it was backed up; `undefined` if it can. */
   get chainFault(): string | undefined {
-    const { own, newestRestorable, problems } = this.dependencies.catalog;
-    const ends = [own?.made.at(-1), this.#syncHistory().reached];
+    const { ownHistory: own, newestRestorable, problems } = this.dependencies.catalog;
+    const ends = [own?.ownBackups.at(-1), this.#syncHistory().reached];
     if (newestRestorable && !ends.some((end) => isBefore(newestRestorable, end))) return undefined;
     const problem = problems.findLast(
-      ({ manifest }) => manifest !== undefined && own?.made.includes(manifest),
+      ({ manifest }) => manifest !== undefined && own?.ownBackups.includes(manifest),
     );
     if (problem !== undefined) return problem.error.message;
     return newestRestorable === undefined && this.#syncHistory().reached === undefined
@@ -134,7 +134,7 @@ export class BackupEvidence {
     const { catalog, clock, wall } = this.dependencies;
     const now = clock.now();
     if (this.#leaderSeenAt === -Infinity && now - this.#begunAt < LEADER_UNSEEN_MS) return undefined;
-    if (this.doubt === undefined && this.#isSaved) return 0;
+    if (this.unconfirmedReason === undefined && this.#isSaved) return 0;
     const ageMs = wall.wallNow() - (catalog.newestRestorable?.createdAt ?? Infinity);
     const savedAt = this.#observations[this.#lastSavedIndex()]?.at;
     const firstAt = this.#observations[0]?.at ?? this.#begunAt;
@@ -155,7 +155,7 @@ export class BackupEvidence {
 
   /** Returns the state for the catalog's current history. It starts afresh when the history changes, because revisions of another history say nothing about this one. */
   #syncHistory(): { reached: BackupPosition | undefined } {
-    const id = this.dependencies.catalog.own?.id;
+    const id = this.dependencies.catalog.ownHistory?.id;
     if (this.#history !== undefined && this.#history.id === id) return this.#history;
     this.#observations = [];
     this.#history = { id, reached: undefined };

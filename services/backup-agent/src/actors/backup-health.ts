@@ -17,8 +17,8 @@ export interface BackupHealthDependencies {
 }
 
 /** How long failures must last before they are reported. A request or a segment may fail once, for example when a member restarts. Lasting failures are then reported each minute. */
-export const PATIENCE_MS = 10_000;
-export const REPORT_MS = 60_000;
+export const FAILURE_GRACE_MS = 10_000;
+export const FAILURE_REPORT_INTERVAL_MS = 60_000;
 
 /** Knows whether backups succeed, and reports when they fail or are late. */
 export class BackupHealth {
@@ -57,9 +57,9 @@ export class BackupHealth {
   }
 
   /** Says why the store can't be used now; `undefined` if nothing is known against it. */
-  get targetTrouble(): string | undefined {
+  get targetProblem(): string | undefined {
     const stall = this.#stall;
-    const hasLasted = stall !== undefined && this.dependencies.clock.now() - stall.since >= PATIENCE_MS;
+    const hasLasted = stall !== undefined && this.dependencies.clock.now() - stall.since >= FAILURE_GRACE_MS;
     return hasLasted ? stall.reason : this.targetFault;
   }
 
@@ -69,12 +69,12 @@ export class BackupHealth {
    * @param reason Why a request is stuck; `undefined` if none is.
    * @returns True if it has reported a failure.
    */
-  stalled(reason: string | undefined): boolean {
+  checkStall(reason: string | undefined): boolean {
     const now = this.dependencies.clock.now();
     if (reason === undefined) this.#stall = undefined;
-    else this.#stall = { since: now, reportAt: now + PATIENCE_MS, ...this.#stall, reason };
+    else this.#stall = { since: now, reportAt: now + FAILURE_GRACE_MS, ...this.#stall, reason };
     if (this.#stall === undefined || now < this.#stall.reportAt) return false;
-    this.#stall.reportAt = now + REPORT_MS;
+    this.#stall.reportAt = now + FAILURE_REPORT_INTERVAL_MS;
     this.fail("the target doesn't answer", new Error(reason));
     return true;
   }
@@ -92,14 +92,14 @@ export class BackupHealth {
    *
    * @param createdAt The time of that backup.
    */
-  found(createdAt: number): void {
+  recordExistingBackup(createdAt: number): void {
     const { clock, wall } = this.dependencies;
     this.successAt = createdAt;
     this.#existingBackupAt = clock.now() - Math.max(0, wall.wallNow() - createdAt);
   }
 
   /** Records that the backups have everything that the cluster had `agoMs` milliseconds ago. */
-  succeeded(agoMs: number): void {
+  recordSuccess(agoMs: number): void {
     const { clock, wall } = this.dependencies;
     // Segments are still written while a full backup runs, so a later success may already be recorded.
     if (clock.now() - agoMs >= this.#lastGoodAt || this.successAt === undefined)
@@ -114,7 +114,7 @@ export class BackupHealth {
    *
    * @returns The error's message.
    */
-  missed(what: string, error: unknown, span?: Span): string {
+  reportMissedBackup(what: string, error: unknown, span?: Span): string {
     this.#lastGoodAt = Math.min(this.#lastGoodAt, this.#existingBackupAt);
     return this.fail(what, error, span);
   }

@@ -17,7 +17,7 @@ import type { Logger, TraceContext, Tracer } from "@quorate/telemetry";
 import { summarizeBackup, type BackupNotice } from "../agent-status";
 import { SourceError, type ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
-import type { MemberReading } from "../source/member-reading";
+import type { MemberStateReader } from "../source/member-reading";
 import { BackupAbortedError, type BackupWriteOptions, type BackupWriter, type RunControl } from "./backup-writer";
 import { checkEncryption, type EncryptionChoice } from "./encryption-rule";
 import type { HistoryTracker } from "./history-tracker";
@@ -42,11 +42,11 @@ export interface BackupRunDependencies {
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** Set with continuous backup: see `ContinuousBackup.prepareStreamChoice`. */
-  readonly joining?: (() => ChooseStream) | undefined;
+  readonly prepareStreamChoice?: (() => ChooseStream) | undefined;
 }
 
 /** Returns the id of the stream to which a full backup belongs. */
-type ChooseStream = (view: ClusterView, reading: MemberReading, branch: Branch) => string;
+type ChooseStream = (view: ClusterView, reading: MemberStateReader, branch: Branch) => string;
 
 /** Without `isCurrent`, the cluster may have acknowledged writes that the backups lack. */
 export type BackupOutcome = Pick<ClusterView, "isCurrent"> &
@@ -99,9 +99,9 @@ export class BackupRun {
     for (let attempt = 1; ;) {
       if (signal.aborted) throw new BackupAbortedError();
       try {
-        const { view, known: backupsBeforeView, join: chooseStream } = await this.#awaitUpToDateView(begunAt, control);
+        const { view, backupsBeforeView, chooseStream } = await this.#awaitUpToDateView(begunAt, control);
         const { isCurrent } = view;
-        const { branch } = catalog.own!;
+        const { branch } = catalog.ownHistory!;
         const { newestRestorable } = catalog;
         if (!isCurrent && newestRestorable !== undefined && view.appliedIndex < newestRestorable.appliedIndex)
           return { kind: "nothing-new", since: newestRestorable, isCurrent };
@@ -133,7 +133,7 @@ export class BackupRun {
           control,
         );
         catalog.add(manifest);
-        await guard.stored(view);
+        await guard.rememberAfterBackup(view);
         return { kind: "made", manifest, isCurrent };
       } catch (error) {
         if (!(error instanceof SourceError)) throw error;
@@ -159,13 +159,13 @@ export class BackupRun {
   async #awaitUpToDateView(
     begunAt: number,
     control: RunControl,
-  ): Promise<{ view: ClusterView; known: ReadonlySet<BackupRecord>; join: ChooseStream | undefined }> {
+  ): Promise<{ view: ClusterView; backupsBeforeView: ReadonlySet<BackupRecord>; chooseStream: ChooseStream | undefined }> {
     const { catalog, tracker, clock } = this.dependencies;
     // Under load, followers never catch up with the index of the same survey. A member that replays its log may know earlier voters.
     const targetIndexByVoters = new Map<string, number>();
     for (;;) {
       const backupsBeforeView = new Set(catalog.backups);
-      const chooseStream = this.dependencies.joining?.();
+      const chooseStream = this.dependencies.prepareStreamChoice?.();
       const view = await this.#traced("survey", control.trace, () => tracker.track());
       const { clusterId, statuses, acknowledgedIndex, appliedIndex, hasLeader } = view;
       const voters = [clusterId, ...votersOf(newestVoterSets(statuses))].join();
@@ -173,7 +173,7 @@ export class BackupRun {
         view.isCurrent ||
         (acknowledgedIndex !== undefined && appliedIndex >= targetIndexByVoters.getOrInsert(voters, acknowledgedIndex));
       if (isCurrent || clock.now() - begunAt >= (hasLeader ? WAIT_MS.member : WAIT_MS.leader))
-        return { view: { ...view, isCurrent }, known: backupsBeforeView, join: chooseStream };
+        return { view: { ...view, isCurrent }, backupsBeforeView, chooseStream };
       await this.#wait(control);
     }
   }
@@ -193,7 +193,7 @@ export class BackupRun {
    * @throws {OtherClusterError}
    */
   #refuseReplacement({ clusterId, revision }: ClusterView): void {
-    const backups = this.dependencies.catalog.histories.flatMap(({ made }) => made);
+    const backups = this.dependencies.catalog.histories.flatMap(({ ownBackups: made }) => made);
     const last = backups.at(-1);
     // A cluster that was restored or forced is no older than the oldest backup.
     const isOlder = backups.every((backup) => backup.clusterId !== clusterId && backup.revision > revision);
@@ -288,7 +288,7 @@ export function toBackupNotice(outcome: BackupOutcome): BackupNotice {
 }
 
 function writeOptionsFor(
-  { storedBytes }: MemberReading,
+  { storedBytes }: MemberStateReader,
   parent: BackupRecord | undefined,
   branch: Branch,
   streamOfFull: () => string | undefined,

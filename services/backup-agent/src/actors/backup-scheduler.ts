@@ -16,12 +16,12 @@ import type { BackupHealth, BackupHealthDependencies } from "./backup-health";
 import { toBackupNotice, type BackupRun } from "./backup-run";
 import type { ContinuousBackup } from "./continuous-backup";
 import type { DueRun, DueRuns } from "./due-runs";
-import type { OldBackups } from "./old-backups";
+import type { BackupRetention } from "./old-backups";
 import type { MadeBackup } from "../backup-events";
 import type { SegmentMerger } from "./piece-merger";
 import type { RevisionTimestamps } from "./revision-marks";
 import type { TargetGuard } from "./target-guard";
-import type { TargetWatch } from "./target-watch";
+import type { TargetMonitor } from "./target-watch";
 import type { Verification } from "./verification";
 
 export interface BackupSchedulerOptions {
@@ -35,15 +35,15 @@ export interface BackupSchedulerDependencies {
   /** `undefined` without continuous backup. */
   readonly continuous: ContinuousBackup | undefined;
   readonly merger: SegmentMerger;
-  readonly watch: TargetWatch;
+  readonly monitor: TargetMonitor;
   readonly guard: TargetGuard;
-  readonly old: OldBackups;
+  readonly retention: BackupRetention;
   readonly evidence: BackupEvidence;
   readonly health: BackupHealth;
   readonly repository: BackupRepository;
   /** Lists the backups of `repository`. */
   readonly catalog: BackupCatalog;
-  readonly due: DueRuns;
+  readonly dueRuns: DueRuns;
   readonly timestamps: RevisionTimestamps;
   readonly clock: Clock;
   readonly wall: WallClock;
@@ -54,7 +54,7 @@ export interface BackupSchedulerDependencies {
   readonly abort: AbortController;
   readonly publish: BackupHealthDependencies["publish"];
   /** Reports a new backup to the cluster's timeline. */
-  readonly made: (backup: MadeBackup) => void;
+  readonly onBackupMade: (backup: MadeBackup) => void;
 }
 
 /** A backup that a client requested. */
@@ -67,7 +67,7 @@ export interface BackupRequest {
   /** The read rate. The default is that of scheduled backups. */
   readonly bytesPerSecond?: number | undefined;
   /** The backup is made even if the target has lost the earlier ones. */
-  readonly beginsAnew?: boolean;
+  readonly acceptsLoss?: boolean;
 }
 
 /** Largest number of requests that wait for the running backup. Further ones are refused. */
@@ -114,7 +114,7 @@ export class BackupScheduler {
   }
 
   /** Time since the last progress of the current run, in milliseconds. */
-  get stillMs(): number {
+  get msSinceProgress(): number {
     return this.#running === undefined ? 0 : this.dependencies.clock.now() - this.#progressAt;
   }
 
@@ -123,15 +123,15 @@ export class BackupScheduler {
   }
 
   get count(): number {
-    return this.dependencies.catalog.own?.backups.length ?? 0;
+    return this.dependencies.catalog.ownHistory?.backups.length ?? 0;
   }
 
   /** Called regularly while this agent is active. Starts the next run that is due. */
   tick(): void {
-    const { health, watch: monitor, guard, evidence, old: retention, abort, clock } = this.dependencies;
+    const { health, monitor, guard, evidence, retention, abort, clock } = this.dependencies;
     if (guard.loss !== undefined) this.#isOpen = false;
     health.reportLateness();
-    if (this.isOpen) monitor.tick(evidence.isMisfit);
+    if (this.isOpen) monitor.tick(evidence.isHistoryMismatch);
     if (this.#running !== undefined) return this.#notifyWaiting();
     if (abort.signal.aborted || !this.#changeKey()) return;
     if (!this.#isOpen) {
@@ -152,7 +152,7 @@ export class BackupScheduler {
   tickStandby(): void {
     this.#isOpen = false;
     this.dependencies.health.standBy();
-    this.dependencies.watch.standBy();
+    this.dependencies.monitor.standBy();
     this.dependencies.timestamps.clear();
     for (const { notify } of this.#requests.splice(0))
       notify({ kind: "failed", reason: "another agent took over" });
@@ -166,7 +166,7 @@ export class BackupScheduler {
   request(request: BackupRequest): void {
     if (this.#requests.length >= REQUESTS_MAX)
       return request.notify({ kind: "failed", reason: "too many wait for a backup already" });
-    const permit = request.beginsAnew === true ? this.dependencies.guard.permitLoss() : undefined;
+    const permit = request.acceptsLoss === true ? this.dependencies.guard.permitLoss() : undefined;
     const notify = (notice: BackupNotice): void => {
       if (notice.kind !== "progress") permit?.[Symbol.dispose]();
       request.notify(notice);
@@ -192,12 +192,12 @@ export class BackupScheduler {
   }
 
   #nextRun(): DueRun | undefined {
-    const { continuous, watch: monitor, due, wall, logger } = this.dependencies;
+    const { continuous, monitor, dueRuns: due, wall, logger } = this.dependencies;
     const allowsExtraRun = continuous !== undefined || due.allowsExtra(wall.wallNow());
     const reason =
-      allowsExtraRun && monitor.takeOvertaken()
+      allowsExtraRun && monitor.takeNewerForeignCluster()
         ? "another cluster has begun backups in the target"
-        : continuous?.takeFullBackup();
+        : continuous?.takeFullBackupReason();
     if (reason !== undefined) {
       logger.info(`making a full backup${continuous ? " for the continuous one" : ""}`, { because: reason });
       return "full";
@@ -205,7 +205,7 @@ export class BackupScheduler {
     const run = due.due(wall.wallNow());
     if (continuous === undefined) return run === "full" || !allowsExtraRun ? run : (this.#repairRun() ?? run);
     if (run !== "full" || !continuous.endsWithFull) return run;
-    due.done(run, wall.wallNow());
+    due.recordSuccess(run, wall.wallNow());
     return undefined;
   }
 
@@ -214,7 +214,7 @@ export class BackupScheduler {
     const { catalog, evidence, health, metrics } = this.dependencies;
     const fault = catalog.running && evidence.chainFault;
     if ((fault === undefined && !evidence.isLagUnknown) || !this.#tryReserveExtraRun("repair")) return undefined;
-    if (fault !== undefined && evidence.hasLoss) {
+    if (fault !== undefined && evidence.hadBackups) {
       metrics().runs.failed.value += 1;
       health.fail("the newest backups can't be restored", new Error(fault));
     }
@@ -240,10 +240,10 @@ export class BackupScheduler {
    * @returns False while a segment or a merge still uses the old key.
    */
   #changeKey(): boolean {
-    const { repository, catalog, continuous, merger, watch: monitor, logger } = this.dependencies;
+    const { repository, catalog, continuous, merger, monitor, logger } = this.dependencies;
     if (this.nextKey === undefined || !this.#hasNewKey) return true;
     if ((continuous?.work ?? merger.work ?? monitor.work) !== undefined) return false;
-    const lost = repository.key?.ids.filter((id) => this.nextKey?.withId(id) === undefined) ?? [];
+    const lost = repository.key?.ids.filter((id) => this.nextKey?.findById(id) === undefined) ?? [];
     const logFields = { oldKeyId: repository.key?.id, keyId: this.nextKey.id };
     if (lost.length === 0) logger.info("the key file has changed", logFields);
     else
@@ -274,11 +274,11 @@ export class BackupScheduler {
 
   /** Lists the backups in the store. They show which runs were missed. */
   async #open(): Promise<void> {
-    const { catalog, continuous, watch: monitor, old: retention, health, clock, wall, logger, due } = this.dependencies;
+    const { catalog, continuous, monitor, retention, health, clock, wall, logger, dueRuns: due } = this.dependencies;
     try {
-      await monitor.look();
+      await monitor.listAndTrack();
       await retention.sweep();
-      await continuous?.resume();
+      await continuous?.continueLastStream();
       const now = wall.wallNow();
       const { last } = this;
       if (last !== undefined) {
@@ -286,9 +286,9 @@ export class BackupScheduler {
           logger.warn("the last backup is dated in the future: the clock was ahead, or is behind now", {
             id: last.id,
           });
-        health.found(last.createdAt);
+        health.recordExistingBackup(last.createdAt);
       }
-      due.takeOver(
+      due.setLastRunTimes(
         catalog.backups.findLast(({ kind }) => kind === "full")?.createdAt ?? 0,
         last?.createdAt ?? 0,
         now,
@@ -304,7 +304,7 @@ export class BackupScheduler {
   }
 
   async #backUp({ kind, notify, trace, bytesPerSecond }: BackupRequest, isRequested = false): Promise<void> {
-    const { run, watch: monitor, due, timestamps, health, abort, clock, wall, logger, metrics, publish } =
+    const { run, monitor, dueRuns: due, timestamps, health, abort, clock, wall, logger, metrics, publish } =
       this.dependencies;
     const startedAt = clock.now();
     const wallStartedAt = wall.wallNow();
@@ -325,9 +325,9 @@ export class BackupScheduler {
         bytesPerSecond,
       });
       span?.setAttribute("backup.outcome", outcome.kind);
-      if (outcome.isCurrent) health.succeeded(clock.now() - startedAt);
+      if (outcome.isCurrent) health.recordSuccess(clock.now() - startedAt);
       health.targetFault = undefined;
-      due.done(outcome.kind === "made" ? outcome.manifest.kind : kind, wallStartedAt);
+      due.recordSuccess(outcome.kind === "made" ? outcome.manifest.kind : kind, wallStartedAt);
       if (outcome.kind === "nothing-new") {
         metrics().runs["nothing-new"].value += 1;
         logger.debug("nothing to back up", { since: outcome.since.id });
@@ -339,18 +339,18 @@ export class BackupScheduler {
       span?.setAttribute("backup.id", manifest.id);
       span?.setAttribute("backup.bytes", manifest.data.bytes);
       const tookMs = Math.round(clock.now() - startedAt);
-      timestamps.forget(manifest.revision);
+      timestamps.removeUpTo(manifest.revision);
       metrics().count(manifest, tookMs);
       const summary = summarizeBackup(manifest);
       logger.info("backed up", { ...summary, tookMs, traceparent: span?.context });
       publish("finished", { ...summary, made: true, tookMs });
-      this.dependencies.made({ ...manifest, bytes: manifest.data.bytes });
+      this.dependencies.onBackupMade({ ...manifest, bytes: manifest.data.bytes });
       notify(toBackupNotice(outcome));
     } catch (error) {
       span?.fail(error);
-      due.failed(kind, wallStartedAt);
+      due.recordFailure(kind, wallStartedAt);
       metrics().runs.failed.value += 1;
-      notify({ kind: "failed", reason: health.missed(`the ${kind} backup failed`, error, span) });
+      notify({ kind: "failed", reason: health.reportMissedBackup(`the ${kind} backup failed`, error, span) });
       return;
     } finally {
       span?.end();
@@ -359,12 +359,12 @@ export class BackupScheduler {
   }
 
   #removeOld(trace?: TraceContext): Promise<void> {
-    const { old: retention, clock } = this.dependencies;
+    const { retention, clock } = this.dependencies;
     return retention.remove(() => (this.#progressAt = clock.now()), trace);
   }
 
   async #verify(): Promise<void> {
-    const { verification, health, due, clock, wall, logger, metrics, publish } = this.dependencies;
+    const { verification, health, dueRuns: due, clock, wall, logger, metrics, publish } = this.dependencies;
     const now = wall.wallNow();
     const progress = (): void => void (this.#progressAt = clock.now());
     const span = this.#startTrace("verify");
@@ -372,14 +372,14 @@ export class BackupScheduler {
       const newest = this.last;
       if (newest !== undefined) span?.setAttribute("backup.id", newest.id);
       const { isComplete, ...result } = await verification.run(newest, progress);
-      if (isComplete) due.done("verify", now);
+      if (isComplete) due.recordSuccess("verify", now);
       if (newest !== undefined) health.verification = { at: wall.wallNow(), hasPassed: true };
       metrics().verifications.passed.value += 1;
       logger.info("verified", { ...result, traceparent: span?.context });
       publish("verified", { ...result });
     } catch (error) {
       span?.fail(error);
-      due.failed("verify", now);
+      due.recordFailure("verify", now);
       health.verification = { at: wall.wallNow(), hasPassed: false };
       metrics().verifications.failed.value += 1;
       health.fail("the verification failed", error, span);

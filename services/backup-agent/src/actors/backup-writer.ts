@@ -11,7 +11,7 @@ import {
 import { isLearnerRole } from "@quorate/quorum";
 import { QUORATE_VERSION, type Logger, type TraceContext, type Tracer } from "@quorate/telemetry";
 import { SourceError, type ClusterView, type MemberHash } from "../source/backup-source";
-import type { MemberReading } from "../source/member-reading";
+import type { MemberStateReader } from "../source/member-reading";
 import type { MemberSource } from "../source/member-source";
 import type { WallClock } from "../wall-clock";
 import { inSpan } from "./in-span";
@@ -78,7 +78,7 @@ export class BackupWriter {
    */
   async write(
     view: ClusterView,
-    reading: MemberReading,
+    reading: MemberStateReader,
     options: BackupWriteOptions,
     { signal, progress, trace }: RunControl,
   ): Promise<Manifest> {
@@ -137,7 +137,7 @@ export class BackupWriter {
 
   #buildHead(
     view: ClusterView,
-    reading: MemberReading,
+    reading: MemberStateReader,
     { since, parent, stream, branch }: BackupWriteOptions,
   ): BackupHead {
     const { wall, randomIdSuffix: drawName } = this.dependencies;
@@ -165,7 +165,7 @@ export class BackupWriter {
 
   async #awaitHash(hash: Promise<MemberHash | undefined>): Promise<MemberHash | undefined> {
     const { source, logger } = this.dependencies;
-    const received = await source.withinLimit(hash);
+    const received = await source.awaitHash(hash);
     if (received === undefined)
       logger.warn(
         "the member sent no HashKV in time, so a state restored from this backup can't be compared with the member's",

@@ -8,12 +8,12 @@ import { messageOf, type Clock } from "@quorate/base";
 import type { Logger, Span, Tracer } from "@quorate/telemetry";
 import type { AgentMetrics } from "../agent-metrics";
 import { DivergedError, type ClusterView } from "../source/backup-source";
-import type { MemberReading } from "../source/member-reading";
+import type { MemberStateReader } from "../source/member-reading";
 import type { MemberSource } from "../source/member-source";
-import { PATIENCE_MS, REPORT_MS, type BackupHealth } from "./backup-health";
+import { FAILURE_GRACE_MS, FAILURE_REPORT_INTERVAL_MS, type BackupHealth } from "./backup-health";
 import type { BackupWriter } from "./backup-writer";
 import type { RevisionTimestamps } from "./revision-marks";
-import { whyStreamBreaks, chainToEnd, hasOutgrownBase, type StreamEnd } from "./stream-rules";
+import { whyStreamBreaks, chainToStreamEnd, hasOutgrownBase, type StreamEnd } from "./stream-rules";
 import type { TargetGuard } from "./target-guard";
 
 export interface ContinuousBackupDependencies {
@@ -76,7 +76,7 @@ export class ContinuousBackup {
   }
 
   /** Time since the last progress of that write, in milliseconds. */
-  get stillMs(): number {
+  get msSinceProgress(): number {
     return this.#work === undefined ? 0 : this.dependencies.clock.now() - this.#progressAt;
   }
 
@@ -91,12 +91,12 @@ export class ContinuousBackup {
   }
 
   /** Continues the stream of the newest backup, if that has one. The catalog must be fresh. */
-  async resume(): Promise<void> {
+  async continueLastStream(): Promise<void> {
     const { catalog, repository } = this.dependencies;
     await this.#work;
     this.#end = undefined;
     const last = catalog.backups.at(-1);
-    const { own } = catalog;
+    const { ownHistory: own } = catalog;
     if (own === undefined || last?.stream === undefined || last.encryption?.keyId !== repository.key?.id)
       return;
     const { revision, appliedIndex, endDigest, starts } = last;
@@ -104,7 +104,7 @@ export class ContinuousBackup {
     const streamIdentity = { stream: last.stream.id, lineage, branch: own.branch };
     this.#end = { ...streamIdentity, revision, appliedIndex, endDigest, starts, checkedIndex: appliedIndex };
     // A verification may break the chain before the first step has seen it intact.
-    if (chainToEnd(catalog.backups, this.#end) !== undefined) this.#restorableStream = streamIdentity.stream;
+    if (chainToStreamEnd(catalog.backups, this.#end) !== undefined) this.#restorableStream = streamIdentity.stream;
   }
 
   /** Gives up the stream. A full backup then begins another one. */
@@ -115,7 +115,7 @@ export class ContinuousBackup {
   }
 
   /** Returns why a full backup is to be made now, or `undefined`. The caller must make it. */
-  takeFullBackup(): string | undefined {
+  takeFullBackupReason(): string | undefined {
     const now = this.dependencies.clock.now();
     const { at, waitMs } = this.#lastFull;
     if (now < at + waitMs || this.#seenAt <= at) return undefined;
@@ -134,7 +134,7 @@ export class ContinuousBackup {
   }
 
   /** Call this before the cluster is surveyed for a full backup. The function that it returns gives the stream id for that backup. If there is no stream, a new one begins at the backup's state. */
-  joining(): (view: ClusterView, reading: MemberReading, branch: Branch) => string {
+  prepareStreamChoice(): (view: ClusterView, reading: MemberStateReader, branch: Branch) => string {
     // Segments written later would make the survey look like a cluster that has lost writes.
     const before = this.#end;
     return (view, { revision, appliedIndex }, branch) => {
@@ -185,14 +185,14 @@ export class ContinuousBackup {
    *
    * @param since When the attempt began.
    */
-  failed(error: unknown, since = this.dependencies.clock.now(), span?: Span): void {
+  recordFailure(error: unknown, since = this.dependencies.clock.now(), span?: Span): void {
     const { clock, logger, health, metrics } = this.dependencies;
     logger.debug("a piece could not be written", { reason: messageOf(error) });
-    this.#reportFailureAt ??= since + PATIENCE_MS;
+    this.#reportFailureAt ??= since + FAILURE_GRACE_MS;
     if (clock.now() < this.#reportFailureAt) return;
-    this.#reportFailureAt = clock.now() + REPORT_MS;
+    this.#reportFailureAt = clock.now() + FAILURE_REPORT_INTERVAL_MS;
     metrics().runs.failed.value += 1;
-    health.missed("the continuous backup failed", error, span);
+    health.reportMissedBackup("the continuous backup failed", error, span);
   }
 
   get #chain(): BackupRecord[] | undefined {
@@ -200,14 +200,14 @@ export class ContinuousBackup {
     const end = this.#end;
     if (end === undefined) return undefined;
     if (this.#cachedChain?.backups !== backups || this.#cachedChain.end !== end)
-      this.#cachedChain = { backups, end, chain: chainToEnd(backups, end) };
+      this.#cachedChain = { backups, end, chain: chainToStreamEnd(backups, end) };
     if (this.#cachedChain.chain !== undefined) this.#restorableStream = end.stream;
     return this.#cachedChain.chain;
   }
 
   #abandonIfBroken(view: ClusterView, end = this.#end): void {
     if (end === undefined) return;
-    const isOnBranch = end.branch.rollbacks === this.dependencies.catalog.own?.branch.rollbacks;
+    const isOnBranch = end.branch.rollbacks === this.dependencies.catalog.ownHistory?.branch.rollbacks;
     const why = whyStreamBreaks(end, view) ?? (isOnBranch ? undefined : ROLLED_BACK);
     if (why !== undefined) this.#abandonStream(why);
   }
@@ -223,7 +223,7 @@ export class ContinuousBackup {
       this.#succeeded(view, startedAt);
     } catch (error) {
       span?.fail(error);
-      if (!(error instanceof DivergedError)) this.failed(error, startedAt, span);
+      if (!(error instanceof DivergedError)) this.recordFailure(error, startedAt, span);
       else if (this.#end === end) this.#abandonStream(ROLLED_BACK);
     } finally {
       span?.end();
@@ -233,10 +233,10 @@ export class ContinuousBackup {
   #succeeded({ hasLeader, isCurrent }: ClusterView, startedAt: number): void {
     const { clock, health } = this.dependencies;
     this.#reportFailureAt = undefined;
-    if (hasLeader && isCurrent && this.#chain !== undefined) health.succeeded(clock.now() - startedAt);
+    if (hasLeader && isCurrent && this.#chain !== undefined) health.recordSuccess(clock.now() - startedAt);
   }
 
-  #open(view: ClusterView, end: StreamEnd): Promise<MemberReading> {
+  #open(view: ClusterView, end: StreamEnd): Promise<MemberStateReader> {
     return this.dependencies.source.open(view, end, end.appliedIndex);
   }
 
@@ -281,7 +281,7 @@ export class ContinuousBackup {
         metaDigest: reading.metaDigest,
         addedKeys: end.addedKeys && { ...end.addedKeys, count: end.addedKeys.count + reading.total.keys },
       };
-    timestamps.forget(revision);
+    timestamps.removeUpTo(revision);
     health.targetFault = undefined;
     metrics().count(segment, clock.now() - startedAt);
     span?.setAttribute("backup.id", id);

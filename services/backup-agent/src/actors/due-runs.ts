@@ -26,20 +26,20 @@ export class DueRuns {
   constructor(private readonly options: DueRunsOptions) {}
 
   /** Sets the times of earlier runs. @param verifiedAt Backups don't record verifications, so callers pass the current time. */
-  takeOver(fullAt: number, backupAt: number, verifiedAt: number): void {
+  setLastRunTimes(fullAt: number, backupAt: number, verifiedAt: number): void {
     this.#fullAt = fullAt;
     this.#backupAt = Math.max(backupAt, fullAt);
     this.#verifiedAt = verifiedAt;
     this.#failed = undefined;
   }
 
-  done(run: DueRun, at: number): void {
+  recordSuccess(run: DueRun, at: number): void {
     if (run === "verify") this.#failedVerifications = 0;
     if (this.#failed?.run === run || run !== "verify") this.#failed = undefined;
     this.#recordRun(run, at);
   }
 
-  failed(run: DueRun, at: number): void {
+  recordFailure(run: DueRun, at: number): void {
     if (run === "verify") this.#failedVerifications += 1;
     this.#failed = { run, at };
     this.#recordRun(run, at);

@@ -17,7 +17,7 @@ export class EncryptionNeededError extends Error {
 }
 
 /** True if backups may be made only where they continue an unencrypted chain. */
-export function needsChain({ targetAddress, key, isUnencrypted }: EncryptionChoice): boolean {
+export function requiresExistingChain({ targetAddress, key, isUnencrypted }: EncryptionChoice): boolean {
   return isRemoteTarget(targetAddress) && key === undefined && isUnencrypted !== true;
 }
 
@@ -28,8 +28,8 @@ export function needsChain({ targetAddress, key, isUnencrypted }: EncryptionChoi
  * @throws {EncryptionNeededError}
  */
 export function checkEncryption(choice: EncryptionChoice, catalog: Pick<BackupCatalog, "histories">): void {
-  if (!needsChain(choice)) return;
-  const backups = catalog.histories.flatMap(({ made }) => made);
+  if (!requiresExistingChain(choice)) return;
+  const backups = catalog.histories.flatMap(({ ownBackups: made }) => made);
   const newest = backups.toSorted((a, b) => a.createdAt - b.createdAt).at(-1);
   if (newest === undefined)
     throw new EncryptionNeededError(

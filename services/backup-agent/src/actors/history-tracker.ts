@@ -6,12 +6,12 @@
 import {
   branchesOf,
   FIRST_BRANCH,
-  hasKept,
+  hasKeptEntries,
   type BackupCatalog,
   type BackupRecord,
   type Branch,
   type History,
-  type SeenState,
+  type ObservedState,
 } from "@quorate/backup";
 import { maxOf, pause, type Clock } from "@quorate/base";
 import { isSameCluster } from "@quorate/lineage";
@@ -43,7 +43,7 @@ export class HistoryTracker {
   /** The last backup that was compared, and the cluster's state at that time. An idle cluster is not read again. */
   #lastComparison = "";
   /** The last backup that the cluster was proven to continue, with the members' starts at the time of that proof. The members that the backup itself names may have been replaced since. */
-  #proven: (SeenState & Pick<BackupRecord, "id">) | undefined;
+  #proven: (ObservedState & Pick<BackupRecord, "id">) | undefined;
 
   constructor(private readonly dependencies: HistoryTrackerDependencies) {}
 
@@ -91,12 +91,12 @@ export class HistoryTracker {
     const histories = catalog.historiesOfAllKeys;
     const view = await source.survey();
     guard.check(view);
-    timestamps?.follow(view);
+    timestamps?.clearIfDiverged(view);
     return { view, branches: branchesOf(histories, view.lineage) };
   }
 
   #follow(view: ClusterView, branch = FIRST_BRANCH): ClusterView {
-    this.dependencies.catalog.follow({ lineage: view.lineage, branch });
+    this.dependencies.catalog.setRunningCluster({ lineage: view.lineage, branch });
     return view;
   }
 
@@ -129,13 +129,13 @@ export class HistoryTracker {
   }
 
   #hasEntriesOf(backup: BackupRecord, { startLists }: ClusterView): boolean | undefined {
-    const proven = this.#proven?.id === backup.id ? hasKept(this.#proven, startLists) : undefined;
-    return proven ?? hasKept(backup, startLists);
+    const proven = this.#proven?.id === backup.id ? hasKeptEntries(this.#proven, startLists) : undefined;
+    return proven ?? hasKeptEntries(backup, startLists);
   }
 
   async #newBranch(branches: Branches, view: ClusterView, why: string): Promise<Branch> {
     let forks: Branch["forks"] = [];
-    for (const { made, branch } of branches) {
+    for (const { ownBackups: made, branch } of branches) {
       const shared = await this.#lastShared(made, view);
       if (shared === undefined || shared.appliedIndex < (forks[0]?.index ?? 0)) continue;
       const fork = { rollbacks: branch.rollbacks, index: shared.appliedIndex, revision: shared.revision };

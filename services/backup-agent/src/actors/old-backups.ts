@@ -10,12 +10,12 @@ import type { Logger, TraceContext, Tracer } from "@quorate/telemetry";
 import type { AgentMetrics } from "../agent-metrics";
 import type { WallClock } from "../wall-clock";
 import { inSpan } from "./in-span";
-import type { TargetWatch } from "./target-watch";
+import type { TargetMonitor } from "./target-watch";
 
-export interface OldBackupsDependencies {
+export interface BackupRetentionDependencies {
   readonly repository: BackupRepository;
   readonly catalog: BackupCatalog;
-  readonly watch: TargetWatch;
+  readonly monitor: TargetMonitor;
   readonly clock: Clock;
   readonly wall: WallClock;
   readonly logger: Logger;
@@ -26,23 +26,23 @@ export interface OldBackupsDependencies {
 const SWEEP_MS = 60 * 60 * 1000;
 
 /** Removes the backups that the retention policy drops, and the data of unfinished ones. A failure costs only space. */
-export class OldBackups {
+export class BackupRetention {
   #sweptAt = -Infinity;
 
   constructor(
-    private readonly retention: RetentionPolicy,
-    private readonly dependencies: OldBackupsDependencies,
+    private readonly policy: RetentionPolicy,
+    private readonly dependencies: BackupRetentionDependencies,
   ) {}
 
   /** The backups that the policy drops, oldest first. Empty while the cluster's history is unknown. */
   get expired(): readonly BackupRecord[] {
     const { catalog, wall } = this.dependencies;
-    const { running, own } = catalog;
-    return running && own ? planExpiry(catalog, own, this.retention, wall.wallNow()) : [];
+    const { running, ownHistory: own } = catalog;
+    return running && own ? planExpiry(catalog, own, this.policy, wall.wallNow()) : [];
   }
 
   async remove(progress: () => void, trace?: TraceContext): Promise<void> {
-    const { catalog, watch: monitor, logger, tracer, metrics } = this.dependencies;
+    const { catalog, monitor, logger, tracer, metrics } = this.dependencies;
     try {
       // Another program may have made an incremental backup on one that is about to be removed, or a kept one may be lost.
       if (this.expired.length > 0) await monitor.list();

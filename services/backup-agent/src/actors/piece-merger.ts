@@ -46,7 +46,7 @@ export class SegmentMerger {
   }
 
   /** Starts a round if one is due. Call it right after a listing, which shows that the merged backups are still there. */
-  begin(): void {
+  startRoundIfDue(): void {
     const { catalog, clock, signal } = this.dependencies;
     if (this.#work !== undefined || signal.aborted || catalog.running === undefined) return;
     if (clock.now() - this.#covered.at < REMOVAL_DELAY_MS) return;
@@ -78,7 +78,7 @@ export class SegmentMerger {
     const { repository, catalog, signal } = this.dependencies;
     const due = [...catalog.covered].filter(({ id }) => this.#covered.ids.has(id));
     await inParallel(due, async (backup) => (signal.aborted ? undefined : await catalog.remove(backup)));
-    if (!signal.aborted) await repository.tidy();
+    if (!signal.aborted) await repository.updateMarkers();
   }
 
   async #merge(parts: ReturnType<typeof planMerge<BackupRecord>>): Promise<void> {
@@ -95,7 +95,7 @@ export class SegmentMerger {
       const unusable = isAboutOneBackup && parts.find(({ id }) => id === error.backup);
       if (!unusable) throw error;
       logger.error("backup cannot be used", { id: unusable.id, reason: error.message });
-      catalog.distrust(unusable, error);
+      catalog.markUnusable(unusable, error);
     }
   }
 }

@@ -1,4 +1,4 @@
-import { hasKept, type RevisionTimestamp } from "@quorate/backup";
+import { hasKeptEntries, type RevisionTimestamp } from "@quorate/backup";
 import { isSameCluster } from "@quorate/lineage";
 import type { ClusterView } from "../source/backup-source";
 
@@ -12,13 +12,13 @@ export class RevisionTimestamps {
   #view: ClusterView | undefined;
 
   /** Drops all timestamps if this view is of another cluster, or of one that was rolled back. Their revisions would then stand for other writes. */
-  follow(view: ClusterView): void {
+  clearIfDiverged(view: ClusterView): void {
     const lastView = this.#view;
     if (lastView === undefined) return;
     // If members don't report their starts, a rollback shows only while they are behind.
     const hasEntries =
       lastView.starts.length > 0
-        ? hasKept(lastView, view.startLists) === true
+        ? hasKeptEntries(lastView, view.startLists) === true
         : !(view.revision < lastView.revision && isQuiescent(view));
     if (!hasEntries || !isSameCluster(lastView.lineage, view.lineage)) this.clear();
   }
@@ -29,7 +29,7 @@ export class RevisionTimestamps {
    * @param time Milliseconds since 1970. It may be earlier than the last one if the clock was set back; the restore handles that.
    */
   add(time: number, view: ClusterView): void {
-    this.follow(view);
+    this.clearIfDiverged(view);
     const timestamps = this.#timestamps;
     const { revision } = view;
     const last = timestamps.at(-1);
@@ -46,7 +46,7 @@ export class RevisionTimestamps {
   }
 
   /** Removes the timestamps up to `revision`, which a backup has stored. */
-  forget(revision: number): void {
+  removeUpTo(revision: number): void {
     this.#timestamps = this.#timestamps.filter((timestamp) => timestamp.revision > revision);
   }
 

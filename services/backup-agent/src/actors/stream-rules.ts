@@ -1,5 +1,5 @@
 /** The decisions of a continuous backup: whether its stream may go on, and when it needs a full backup. */
-import { chainInStream, hasKept, type BackupRecord, type Branch } from "@quorate/backup";
+import { chainInStream, hasKeptEntries, type BackupRecord, type Branch } from "@quorate/backup";
 import { isSameCluster, recoveryConfirmedAt, type Lineage } from "@quorate/lineage";
 import type { ClusterView } from "../source/backup-source";
 
@@ -22,7 +22,7 @@ export function whyStreamBreaks(
   const clusterLineage = view.lineage;
   if (!isSameCluster(streamLineage, clusterLineage)) return "the last backup is of another cluster";
   if (lastRankChangeTime(clusterLineage) > lastRankChangeTime(streamLineage)) return KEPT_IN_PLACE_REASON;
-  const isRolledBack = view.appliedIndex >= end.appliedIndex && hasKept(end, view.startLists) === false;
+  const isRolledBack = view.appliedIndex >= end.appliedIndex && hasKeptEntries(end, view.startLists) === false;
   return isRolledBack || hasLostWrites(end, view)
     ? "the cluster has lost writes that the backups have"
     : undefined;
@@ -57,7 +57,7 @@ export function lastRankChangeTime(lineage: Lineage | undefined): number {
 }
 
 /** Returns the backups that a restore of the stream's end reads; `undefined` if no full backup leads there. */
-export function chainToEnd(backups: readonly BackupRecord[], end: StreamEnd): BackupRecord[] | undefined {
+export function chainToStreamEnd(backups: readonly BackupRecord[], end: StreamEnd): BackupRecord[] | undefined {
   const base = backups.findLast(({ kind, stream }) => kind === "full" && stream?.id === end.stream);
   // In an idle cluster, the full backup may be some elections ahead of the last segment.
   return base && chainInStream(backups, base, Math.max(end.appliedIndex, base.appliedIndex));

@@ -14,7 +14,7 @@ import {
   type BackupCatalog,
   type BackupRepository,
   type BlobStore,
-  type TargetUser,
+  type TargetAccess,
 } from "@quorate/backup";
 import type { ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
@@ -37,7 +37,7 @@ export class TargetGuard {
   #permits = 0;
 
   constructor(
-    private readonly user: TargetUser,
+    private readonly access: TargetAccess,
     private readonly dependencies: TargetGuardDependencies,
   ) {}
 
@@ -61,7 +61,7 @@ export class TargetGuard {
     if (isLost && this.#permits === 0) {
       const error = new BlobStoreError(store.location, LOST_BACKUPS_MESSAGE);
       this.loss = error.message;
-      catalog.follow(undefined);
+      catalog.setRunningCluster(undefined);
       throw error;
     }
     this.loss = undefined;
@@ -75,7 +75,7 @@ export class TargetGuard {
    */
   async checkMounted(): Promise<void> {
     const { catalog, repository } = this.dependencies;
-    if (isRemoteTarget(this.user.target)) return;
+    if (isRemoteTarget(this.access.target)) return;
     const full = catalog.backups.findLast(({ kind }) => kind === "full");
     if (full === undefined || (await repository.has(full))) return;
     await catalog.refresh();
@@ -83,7 +83,7 @@ export class TargetGuard {
   }
 
   /** Called after a backup, before it is reported. From then on, its loss is noticed. */
-  stored(view: ClusterView): Promise<void> {
+  rememberAfterBackup(view: ClusterView): Promise<void> {
     return this.#remember(this.#listedIds(), view);
   }
 
@@ -94,9 +94,9 @@ export class TargetGuard {
    * @throws {BlobStoreError}
    * @throws {SourceError}
    */
-  async lookAsStandby(): Promise<boolean> {
+  async registerStandbyTarget(): Promise<boolean> {
     const { repository, source } = this.dependencies;
-    if (isRemoteTarget(this.user.target)) return true;
+    if (isRemoteTarget(this.access.target)) return true;
     const wantsTimestamps = (): boolean => false;
     const isKnown = (): boolean => true; // so no manifest is read
     const { listing } = await repository.loadAll(wantsTimestamps, isKnown);
@@ -111,26 +111,26 @@ export class TargetGuard {
     if (this.#knownFullIds !== undefined) return hasLostBackups(this.#knownFullIds, ids);
     return [...(view?.knownTargets.values() ?? [])]
       .flat()
-      .some((known) => isSameTarget(known, this.user) && hasLostBackups(known.fulls, ids));
+      .some((known) => isSameTarget(known, this.access) && hasLostBackups(known.fulls, ids));
   }
 
   async #remember(ids: readonly string[], view: ClusterView | undefined): Promise<void> {
     const fulls = fullsToRemember(ids);
     if (fulls.length === 0) return;
     this.#knownFullIds = fulls;
-    const { agent, host, target } = this.user;
-    const isUpToDate = (remembered: { readonly fulls: readonly string[] } & TargetUser): boolean =>
+    const { agent, host, target } = this.access;
+    const isUpToDate = (remembered: { readonly fulls: readonly string[] } & TargetAccess): boolean =>
       isDeepStrictEqual([remembered.agent, remembered.host, remembered.target, remembered.fulls], [agent, host, target, fulls]);
     const members = [...(view?.knownTargets ?? [])].filter(([, known]) => !known.some(isUpToDate));
     await this.dependencies.source.remember(
       members.map(([member]) => member),
-      { ...this.user, fulls },
+      { ...this.access, fulls },
     );
   }
 
   /** Backups that can't be read, or have another key, show just as well that this is the known target. */
   #listedIds(): string[] {
     const { histories, problems } = this.dependencies.catalog;
-    return [...new Set([...histories.flatMap(({ made }) => made), ...problems].map(({ id }) => id))];
+    return [...new Set([...histories.flatMap(({ ownBackups: made }) => made), ...problems].map(({ id }) => id))];
   }
 }

@@ -8,7 +8,7 @@ import type { HistoryTracker } from "./history-tracker";
 import type { SegmentMerger } from "./piece-merger";
 import type { TargetGuard } from "./target-guard";
 
-export interface TargetWatchDependencies {
+export interface TargetMonitorDependencies {
   readonly catalog: BackupCatalog;
   readonly tracker: HistoryTracker;
   readonly guard: TargetGuard;
@@ -31,7 +31,7 @@ const STANDBY_ROUND_MS = 60 * ROUND_MS;
 const RETRY_UNREADABLE_MS = 60 * ROUND_MS;
 
 /** Lists the target each minute, and compares it with the cluster. Other programs, operators and accidents may change either. */
-export class TargetWatch {
+export class TargetMonitor {
   #work: Promise<void> | undefined;
   #roundAt = -Infinity;
   #listedAt: number | undefined;
@@ -43,7 +43,7 @@ export class TargetWatch {
   /** The ids of the foreign histories in reaction to which a backup was made. */
   readonly #handledForeignIds = new Set<string>();
 
-  constructor(private readonly dependencies: TargetWatchDependencies) {
+  constructor(private readonly dependencies: TargetMonitorDependencies) {
     this.#retriedAt = dependencies.clock.now();
   }
 
@@ -72,8 +72,8 @@ export class TargetWatch {
   }
 
   /** Returns true once for each foreign cluster that began after this cluster's last backup. An idle cluster must then make another backup. Otherwise it looks dead, and a restore would mistake the foreign cluster for its successor. */
-  takeOvertaken(): boolean {
-    const { own } = this.dependencies.catalog;
+  takeNewerForeignCluster(): boolean {
+    const { ownHistory: own } = this.dependencies.catalog;
     const later = this.foreign.filter(
       ({ id, branch }) => !this.#handledForeignIds.has(id) && branch.since >= lastBackupTime(own!),
     );
@@ -92,7 +92,7 @@ export class TargetWatch {
   standBy(): void {
     const { catalog, clock } = this.dependencies;
     this.#listedAt = this.#failure = undefined;
-    if (catalog.running !== undefined) catalog.follow(undefined);
+    if (catalog.running !== undefined) catalog.setRunningCluster(undefined);
     if (clock.now() >= this.#standbyRoundAt) void this.#standbyRound();
   }
 
@@ -100,12 +100,12 @@ export class TargetWatch {
     const { guard, clock } = this.dependencies;
     this.#standbyRoundAt = Infinity;
     // Errors are ignored: the active agent reports problems of the target and of the members.
-    const isDone = await guard.lookAsStandby().catch(() => false);
+    const isDone = await guard.registerStandbyTarget().catch(() => false);
     this.#standbyRoundAt = clock.now() + (isDone ? STANDBY_ROUND_MS : URGENT_ROUND_MS);
   }
 
   /** Lists the target, and finds the cluster's history if a member answers. @throws {BlobStoreError} */
-  async look(): Promise<void> {
+  async listAndTrack(): Promise<void> {
     const { tracker, clock, logger } = this.dependencies;
     this.#roundAt = clock.now();
     await this.list();
@@ -117,7 +117,7 @@ export class TargetWatch {
     if (foreign.some((id) => !this.#loggedForeignIds.has(id)))
       logger.warn(
         "the target has backups of another cluster of this name, which this agent leaves alone. If a member has started on an emptied disk, they may be the ones to restore: see `quorate backup list`",
-        { own: this.dependencies.catalog.own?.id, foreign },
+        { own: this.dependencies.catalog.ownHistory?.id, foreign },
       );
     for (const id of foreign) this.#loggedForeignIds.add(id);
   }
@@ -144,8 +144,8 @@ export class TargetWatch {
   async #round(): Promise<void> {
     const { health, merger, clock, metrics, signal } = this.dependencies;
     try {
-      await this.look();
-      merger.begin();
+      await this.listAndTrack();
+      merger.startRoundIfDue();
     } catch (error) {
       if (signal.aborted || clock.now() - (this.#failure?.reportedAt ?? -Infinity) < ROUND_MS) return;
       this.#failure = { reason: messageOf(error), reportedAt: clock.now() };

@@ -18,7 +18,7 @@ import {
   type BackupRepository,
 } from "@quorate/backup";
 import { hasErrorCode, messageOf } from "@quorate/base";
-import { scratchHash } from "@quorate/restore";
+import { hashInScratchDirectory } from "@quorate/restore";
 import type { Logger } from "@quorate/telemetry";
 import { SourceError, type MemberHash } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
@@ -34,12 +34,12 @@ export interface VerificationDependencies {
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
   /** True if a full backup is urgent. The verification then ends after its current chain. */
-  readonly mustYield: () => boolean;
+  readonly isFullBackupUrgent: () => boolean;
   /** Default: a restore into RocksDB. */
-  readonly restore?: typeof scratchHash | undefined;
+  readonly restore?: typeof hashInScratchDirectory | undefined;
 }
 
-export interface Verified {
+export interface VerificationResult {
   /** The ids of the newest chain. */
   readonly backups: readonly string[];
   /** Whether the restored state's hash was compared with that of a member. */
@@ -70,7 +70,7 @@ export class Verification {
   ) {}
 
   /** @param newest `undefined` if there is no backup. @throws Why a chain can't be restored, or differs. */
-  async run(newest: BackupRecord | undefined, progress: () => void): Promise<Verified> {
+  async run(newest: BackupRecord | undefined, progress: () => void): Promise<VerificationResult> {
     if (newest === undefined) return { backups: [], isCompared: false, earlierChains: 0, isComplete: true };
     const { catalog } = this.dependencies;
     const point = requireChain(catalog.backups, newest.id);
@@ -88,7 +88,7 @@ export class Verification {
     const { catalog } = this.dependencies;
     if (error instanceof BackupCorruptError || error instanceof BackupUnreadableError) {
       const named = catalog.backups.find(({ id }) => id === error.backup);
-      if (named !== undefined) return catalog.distrust(named, error);
+      if (named !== undefined) return catalog.markUnusable(named, error);
     }
     if (!hasErrorCode(error, CORRUPTION_CODES)) return;
     for (const end of new Set([...chain.slice(0, 1), ...chain.slice(-1)])) {
@@ -97,7 +97,7 @@ export class Verification {
         catalog.backups.find(({ id }) => id === end.id) ??
         catalog.backups.find((candidate) => isSameStream(candidate, end) && candidate.appliedIndex >= end.appliedIndex);
       if (backup !== undefined)
-        catalog.distrust(
+        catalog.markUnusable(
           backup,
           new BackupCorruptError(backup.id, `its verification failed: ${messageOf(error)}`),
         );
@@ -118,8 +118,8 @@ export class Verification {
     return hash;
   }
 
-  async #checkEarlierChains(progress: () => void): Promise<Pick<Verified, "earlierChains" | "isComplete">> {
-    const { catalog, wall, mustYield } = this.dependencies;
+  async #checkEarlierChains(progress: () => void): Promise<Pick<VerificationResult, "earlierChains" | "isComplete">> {
+    const { catalog, wall, isFullBackupUrgent: mustYield } = this.dependencies;
     const since = (this.#since ??= wall.wallNow() - FIRST_LOOK_BACK_MS);
     const fulls = catalog.backups.filter(({ kind, createdAt }) => kind === "full" && createdAt >= since);
     for (const id of this.#checked) if (!fulls.some((full) => full.id === id)) this.#checked.delete(id);
@@ -182,7 +182,7 @@ export class Verification {
   }
 
   #restore(point: ChainToVerify, expected: MemberHash | undefined, progress: () => void): Promise<number> {
-    const { repository, signal, restore = scratchHash } = this.dependencies;
+    const { repository, signal, restore = hashInScratchDirectory } = this.dependencies;
     return restore({
       scratchDirectory: this.scratchDirectory,
       backups: readChain(repository, point).map(({ kind, chunks }) => ({

@@ -1,4 +1,4 @@
-import type { LoggedStart, MemberMemory, MemberStart } from "@quorate/backup";
+import type { LoggedStart, MemberBackupMemory, MemberStart } from "@quorate/backup";
 import type { Lineage } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import { BusySourceError, NoSourceError, StateLostError, TwoClustersError } from "@quorate/state-source";
@@ -28,11 +28,11 @@ export interface ClusterView {
   /** The lists of starts, by the members' ids in hexadecimal. */
   readonly startLists: ReadonlyMap<string, readonly LoggedStart[]>;
   /** The backup targets that each member remembers, for the members that report them. */
-  readonly knownTargets: ReadonlyMap<MemberId, MemberMemory["targets"]>;
+  readonly knownTargets: ReadonlyMap<MemberId, MemberBackupMemory["targets"]>;
 }
 
 /** The end of the backup that an incremental read continues. */
-export interface ContinuedEnd {
+export interface PreviousBackupEnd {
   readonly revision: number;
   /** See `BackupLineage`. Without it, the member's events are not compared. */
   readonly endDigest?: string | undefined;
@@ -83,7 +83,7 @@ export class DivergedError extends SourceError {
 }
 
 /** Turns the errors of reading a member's state into a {@link SourceError}. */
-export async function translated<T>(work: Promise<T>): Promise<T> {
+export async function withSourceErrors<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {

@@ -11,10 +11,10 @@ import {
   type StateChunks,
 } from "@quorate/state-source";
 import { encodeSnapshotRows, type ColumnRows, type NodeStatus } from "@quorate/wire";
-import { type ContinuedEnd, DivergedError, SourceError, type StateTotal, translated } from "./backup-source";
+import { type PreviousBackupEnd, DivergedError, SourceError, type StateTotal, withSourceErrors } from "./backup-source";
 
 /** Reads a member's state. The first chunk is read at once, because it has the revision of the state. */
-export class MemberReading implements Disposable {
+export class MemberStateReader implements Disposable {
   readonly revision: number;
   readonly compactRevision: number;
   readonly appliedIndex: number;
@@ -33,9 +33,9 @@ export class MemberReading implements Disposable {
   private constructor(
     { memberId, storedBytes }: NodeStatus,
     private readonly first: StateChunk,
-    private readonly rest: AsyncIterator<StateChunk>,
+    private readonly remainingChunks: AsyncIterator<StateChunk>,
     private readonly source: StateChunks,
-    private readonly continued: ContinuedEnd | undefined,
+    private readonly continued: PreviousBackupEnd | undefined,
   ) {
     const state = new StatePosition();
     state.add(first.columns);
@@ -55,14 +55,14 @@ export class MemberReading implements Disposable {
   static async begin(
     source: StateChunks,
     member: NodeStatus,
-    continued?: ContinuedEnd,
-  ): Promise<MemberReading> {
+    continued?: PreviousBackupEnd,
+  ): Promise<MemberStateReader> {
     try {
       const chunks = source.chunks();
-      const first = await translated(chunks.next());
+      const first = await withSourceErrors(chunks.next());
       if (first.done === true)
         throw new SourceError("lost", `Member ${hexId(member.memberId)} sent no state`);
-      return new MemberReading(member, first.value, chunks, source, continued);
+      return new MemberStateReader(member, first.value, chunks, source, continued);
     } catch (error) {
       source[Symbol.dispose]();
       throw error;
@@ -79,7 +79,7 @@ export class MemberReading implements Disposable {
     for (
       let chunk: IteratorResult<StateChunk> = { done: false, value: this.first };
       chunk.done !== true;
-      chunk = await translated(this.rest.next())
+      chunk = await withSourceErrors(this.remainingChunks.next())
     ) {
       this.#count(chunk.value);
       if (this.#overlapDigest?.isComplete === true) this.#checkOverlap();
@@ -110,7 +110,7 @@ export class MemberReading implements Disposable {
   async digest(): Promise<string> {
     const digest = await stateDigest(this.chunks());
     // The last chunk has the totals.
-    while ((await translated(this.rest.next())).done !== true);
+    while ((await withSourceErrors(this.remainingChunks.next())).done !== true);
     return digest;
   }
 
@@ -137,7 +137,7 @@ export class MemberReading implements Disposable {
       appliedIndex: index,
       appliedTerm: term,
       keys: this.#keys,
-      endDigest: this.#endDigest.text,
+      endDigest: this.#endDigest.hex,
       rows: rows - this.#skipped.rows,
       rowBytes: bytes - this.#skipped.bytes,
     };
@@ -161,7 +161,7 @@ export class MemberReading implements Disposable {
   }
 
   #checkOverlap(): void {
-    if (this.#overlapDigest !== undefined && this.#overlapDigest.text !== this.continued!.endDigest)
+    if (this.#overlapDigest !== undefined && this.#overlapDigest.hex !== this.continued!.endDigest)
       throw new DivergedError(this.continued!.revision);
   }
 

@@ -1,17 +1,17 @@
-import { parseMemberMemory, type KnownTarget, type MemoryQuery } from "@quorate/backup";
+import { parseMemberBackupMemory, type KnownTarget, type BackupMemoryQuery } from "@quorate/backup";
 import { isVoter } from "@quorate/quorum";
 import { AcknowledgedIndex, readableMembers, StateSource, newestVoterSets } from "@quorate/state-source";
 import { hexId, maxOf } from "@quorate/base";
 import type { EventRecord, TimelineQuery } from "@quorate/inspection";
-import { encodeNodeQuestion } from "@quorate/wire";
+import { encodeNodeQuery } from "@quorate/wire";
 import type { MemberId } from "@quorate/raft";
-import { MemberReading } from "./member-reading";
+import { MemberStateReader } from "./member-reading";
 import {
   type ClusterView,
-  type ContinuedEnd,
+  type PreviousBackupEnd,
   type MemberHash,
   SourceError,
-  translated,
+  withSourceErrors,
 } from "./backup-source";
 
 /** Time after which a member may stop computing a hash, in milliseconds. The backup has stopped waiting long before. */
@@ -40,7 +40,7 @@ export class MemberSource {
 
   /** Asks the members for their status. @throws {SourceError} No member answered. */
   async survey(): Promise<ClusterView> {
-    const statuses = await translated(this.#states.survey());
+    const statuses = await withSourceErrors(this.#states.survey());
     // A corrupt member may be ahead, but no backup is made of it.
     const usable = statuses.filter((status) => readableMembers([status]).length > 0);
     const counted = usable.length > 0 ? usable : statuses;
@@ -49,7 +49,7 @@ export class MemberSource {
     const acknowledgedIndex = this.#acknowledged.compute(statuses);
     const voters = newestVoterSets(statuses);
     const memories = statuses.flatMap(({ memberId, backups }) => {
-      const memory = parseMemberMemory(backups);
+      const memory = parseMemberBackupMemory(backups);
       return memory === undefined ? [] : [{ memberId, ...memory }];
     });
     return {
@@ -75,15 +75,15 @@ export class MemberSource {
 
   /** Asks members to remember a target. A member that doesn't respond is skipped. */
   async remember(members: readonly MemberId[], target: KnownTarget): Promise<void> {
-    const query = JSON.stringify({ remember: target } satisfies MemoryQuery);
+    const query = JSON.stringify({ remember: target } satisfies BackupMemoryQuery);
     await Promise.all(members.map((member) => this.#states.status(member, query)));
   }
 
   /** Adds an event to the cluster's timeline. It is lost if no member answers. */
-  async tell(event: EventRecord): Promise<void> {
+  async addToTimeline(event: EventRecord): Promise<void> {
     const { transport, subjects } = this.dependencies;
     const timeline = JSON.stringify({ told: [event] } satisfies TimelineQuery);
-    const request = encodeNodeQuestion({ kind: "timeline", query: timeline });
+    const request = encodeNodeQuery({ kind: "timeline", query: timeline });
     const statuses = await this.#states.survey().catch(() => []);
     await Promise.all(
       statuses.map(
@@ -105,15 +105,15 @@ export class MemberSource {
    */
   async open(
     { statuses, appliedIndex }: ClusterView,
-    after?: ContinuedEnd,
+    after?: PreviousBackupEnd,
     sinceIndex?: number,
     bytesPerSecond?: number,
-  ): Promise<MemberReading> {
+  ): Promise<MemberStateReader> {
     // The backup's last revision is read again, for its digest. Revision 1 has no events, and 0 would ask for everything.
     const filter = { since: after === undefined ? 0 : Math.max(1, after.revision - 1), sinceIndex };
     const rate = bytesPerSecond && Math.min(bytesPerSecond, this.bytesPerSecondMax ?? Infinity);
-    const { member, chunks } = await translated(this.#states.open(statuses, filter, appliedIndex, rate));
-    const reading = await MemberReading.begin(chunks, member, after);
+    const { member, chunks } = await withSourceErrors(this.#states.open(statuses, filter, appliedIndex, rate));
+    const reading = await MemberStateReader.begin(chunks, member, after);
     if (reading.appliedIndex >= appliedIndex) return reading;
     reading[Symbol.dispose]();
     throw new SourceError(
@@ -123,7 +123,7 @@ export class MemberSource {
   }
 
   /** Whether the cluster has the events with which a backup ends; `undefined` if that can't be told. @throws {SourceError} */
-  async continues(view: ClusterView, end: ContinuedEnd): Promise<boolean | undefined> {
+  async continues(view: ClusterView, end: PreviousBackupEnd): Promise<boolean | undefined> {
     const isCompacted = view.statuses.every(({ compactRevision }) => compactRevision > end.revision);
     if (end.endDigest === undefined || view.revision < end.revision || isCompacted) return undefined;
     using reading = await this.open(view, end, view.appliedIndex);
@@ -136,7 +136,7 @@ export class MemberSource {
   }
 
   /** Waits up to five minutes for a hash, and then returns `undefined`. */
-  withinLimit(hash: Promise<MemberHash | undefined>): Promise<MemberHash | undefined> {
+  awaitHash(hash: Promise<MemberHash | undefined>): Promise<MemberHash | undefined> {
     const late = new Promise<undefined>((resolve) => {
       const timer = this.dependencies.clock.setTimer(HASH_WAIT_MS, () => resolve(undefined));
       void hash.then(() => timer.cancel());
@@ -154,7 +154,7 @@ export class MemberSource {
     // The revision of a compaction can be hashed only as the newest one.
     const isCompacted = member.compactRevision >= revision;
     if (isCompacted && member.revision > revision) return undefined;
-    const hash = await this.withinLimit(this.hashKv(member.memberId, isCompacted ? 0 : revision));
+    const hash = await this.awaitHash(this.hashKv(member.memberId, isCompacted ? 0 : revision));
     return hash?.revision === revision ? hash : undefined;
   }
 }

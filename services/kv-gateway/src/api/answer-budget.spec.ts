@@ -39,7 +39,7 @@ describe("AnswerBudget", () => {
   });
 
   it("takes the memory of the youngest response if all of them wait for each other", () => {
-    const budget = new ResponseBudget({ bytesMax: 100, behindPart: 1 });
+    const budget = new ResponseBudget({ bytesMax: 100, behindFraction: 1 });
     const { results, grow } = growing();
     const [a, b, c] = [budget.open(ONE), budget.open(ONE), budget.open(ONE)];
     grow("a", a, 40);
@@ -91,7 +91,7 @@ describe("AnswerBudget", () => {
         fc.iterator(fc.nat(), { minLength: Infinity }),
         fc.boolean(),
         (responses, picks, isShort) => {
-          const budget = new ResponseBudget({ bytesMax: 100 }, { ...NO_PRESSURE, isShort });
+          const budget = new ResponseBudget({ bytesMax: 100 }, { ...NO_PRESSURE, isUnderPressure: isShort });
           const ready: (() => void)[] = [];
           let sent = 0;
           const read = (parts: readonly number[], claim: MemoryReservation, at: number): void => {

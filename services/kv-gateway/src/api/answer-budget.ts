@@ -28,7 +28,7 @@ const SMALL_FRACTION = { each: 1 / 32, all: 1 / 8 };
 export interface ResponseBudgetOptions {
   readonly bytesMax: number;
   /** The fraction of the budget for the incomplete responses behind the first one. They may be preempted, so a small fraction loses less work. Default: a quarter. */
-  readonly behindPart?: number;
+  readonly behindFraction?: number;
 }
 
 /** A response that holds memory or waits for some. */
@@ -36,8 +36,8 @@ interface Holder {
   readonly flow: FlowKey;
   bytes: number;
   /** True while its bytes count against the allowance for small responses. */
-  isShort: boolean;
-  waiting: MemoryRequest | undefined;
+  isSmall: boolean;
+  pendingRequest: MemoryRequest | undefined;
   ticket: Ticket<Holder> | undefined;
 }
 
@@ -45,7 +45,7 @@ interface MemoryRequest {
   readonly bytes: number;
   /** True if the response needs no more after this. */
   readonly isLast: boolean;
-  readonly settled: (refusal: ResponseRefusal | undefined) => void;
+  readonly onSettled: (refusal: ResponseRefusal | undefined) => void;
 }
 
 /** Allocates the memory for large responses. Each response requests it through a {@link MemoryReservation}. */
@@ -69,7 +69,7 @@ export class ResponseBudget {
 
   /** True if a response waits for the memory of others. */
   get hasWaiting(): boolean {
-    return this.#queue.size > 0 || this.#first?.waiting !== undefined;
+    return this.#queue.size > 0 || this.#first?.pendingRequest !== undefined;
   }
 
   /**
@@ -78,8 +78,8 @@ export class ResponseBudget {
    * @returns True if it is so large that it needs a reservation.
    */
   recordArrival(bytes: number): boolean {
-    this.memory.took(bytes);
-    return bytes > (this.memory.isShort ? UNCOUNTED_BYTES_MAX_UNDER_PRESSURE : UNCOUNTED_BYTES_MAX);
+    this.memory.recordAllocation(bytes);
+    return bytes > (this.memory.isUnderPressure ? UNCOUNTED_BYTES_MAX_UNDER_PRESSURE : UNCOUNTED_BYTES_MAX);
   }
 
   /**
@@ -87,7 +87,7 @@ export class ResponseBudget {
    *
    * @param isLast True if the response needs no more than these.
    */
-  hasRoom(bytes: number, isLast: boolean): boolean {
+  hasCapacity(bytes: number, isLast: boolean): boolean {
     if (this.#fitsSmall(0, bytes)) return true;
     if (this.hasWaiting) return false;
     return this.#first === undefined ? this.#fitsFirst(0, bytes) : this.#fitsBehind(bytes, isLast);
@@ -113,23 +113,23 @@ export class ResponseBudget {
   }
 
   open(flow: FlowKey): MemoryReservation {
-    const holder: Holder = { flow, bytes: 0, isShort: true, waiting: undefined, ticket: undefined };
+    const holder: Holder = { flow, bytes: 0, isSmall: true, pendingRequest: undefined, ticket: undefined };
     let reserved = 0;
     return {
       grow: (bytes, onSettled, isLast = false) => {
         const extraBytes = Math.max(0, bytes - reserved);
         reserved -= bytes - extraBytes;
         if (holder.bytes + extraBytes > this.options.bytesMax) return onSettled("answer-too-large");
-        if (extraBytes > 0) return this.#request(holder, { bytes: extraBytes, isLast, settled: onSettled });
+        if (extraBytes > 0) return this.#request(holder, { bytes: extraBytes, isLast, onSettled });
         if (isLast) this.#stopGrowing(holder);
         onSettled(undefined);
         this.#serve();
       },
       reserve: (bytes, onSettled) => {
         reserved = bytes;
-        this.#request(holder, { bytes, isLast: false, settled: () => onSettled() });
+        this.#request(holder, { bytes, isLast: false, onSettled: () => onSettled() });
       },
-      takeAll: (bytes, onSettled) => this.#request(holder, { bytes, isLast: true, settled: () => onSettled() }),
+      takeAll: (bytes, onSettled) => this.#request(holder, { bytes, isLast: true, onSettled: () => onSettled() }),
       release: () => {
         this.#drop(holder);
         this.#serve();
@@ -138,12 +138,12 @@ export class ResponseBudget {
   }
 
   #request(holder: Holder, request: MemoryRequest): void {
-    if (holder.isShort && this.#fitsSmall(holder.bytes, request.bytes)) {
+    if (holder.isSmall && this.#fitsSmall(holder.bytes, request.bytes)) {
       holder.bytes += request.bytes;
       this.#smallBytes += request.bytes;
-      return request.settled(undefined);
+      return request.onSettled(undefined);
     }
-    holder.waiting = request;
+    holder.pendingRequest = request;
     if (holder === this.#first) this.#queue.charge(holder.flow, request.bytes);
     else holder.ticket = this.#queue.push(holder.flow, holder, Math.max(1, request.bytes));
     this.#serve();
@@ -163,8 +163,8 @@ export class ResponseBudget {
   /** Serves one waiting response. Returns false if nothing can be done until a response grows or is released. */
   #serveNext(): boolean {
     const first = this.#first;
-    if (first?.waiting !== undefined) {
-      const ownBytes = first.isShort ? 0 : first.bytes;
+    if (first?.pendingRequest !== undefined) {
+      const ownBytes = first.isSmall ? 0 : first.bytes;
       if (!this.#fitsFirst(ownBytes, addedLargeBytes(first))) return this.#preemptYoungest(ownBytes);
       this.#grant(first);
       return true;
@@ -172,7 +172,7 @@ export class ResponseBudget {
     const ticket = this.#queue.next;
     if (ticket === undefined) return false;
     const next = ticket.item;
-    if (first !== undefined && !this.#fitsBehind(addedLargeBytes(next), next.waiting!.isLast)) return false;
+    if (first !== undefined && !this.#fitsBehind(addedLargeBytes(next), next.pendingRequest!.isLast)) return false;
     this.#queue.take(ticket);
     next.ticket = undefined;
     this.#stopGrowing(next);
@@ -182,12 +182,12 @@ export class ResponseBudget {
   }
 
   #grant(holder: Holder): void {
-    const { bytes, isLast, settled: onSettled } = holder.waiting!;
+    const { bytes, isLast, onSettled } = holder.pendingRequest!;
     this.#countLarge(holder, addedLargeBytes(holder));
     this.#grants += 1;
-    if (holder.isShort) this.#smallBytes -= holder.bytes;
-    holder.isShort = false;
-    holder.waiting = undefined;
+    if (holder.isSmall) this.#smallBytes -= holder.bytes;
+    holder.isSmall = false;
+    holder.pendingRequest = undefined;
     holder.bytes += bytes;
     if (isLast) this.#stopGrowing(holder);
     else if (holder !== this.#first) {
@@ -200,9 +200,9 @@ export class ResponseBudget {
   /** Preempts the youngest waiting response behind the first one, unless complete responses will free some memory. */
   #preemptYoungest(firstBytes: number): boolean {
     if (this.#largeBytes > firstBytes + this.#behindBytes) return false;
-    const youngest = [...this.#behind].findLast(({ waiting }) => waiting !== undefined);
+    const youngest = [...this.#behind].findLast(({ pendingRequest: waiting }) => waiting !== undefined);
     if (youngest === undefined) return false;
-    const { settled: onSettled } = youngest.waiting!;
+    const { onSettled } = youngest.pendingRequest!;
     this.#drop(youngest);
     onSettled("gave-way");
     return true;
@@ -219,13 +219,13 @@ export class ResponseBudget {
     const { bytesMax } = this.options;
     if (this.#largeBytes === 0) return true;
     const completeBytes = this.#largeBytes - this.#behindBytes;
-    if (ownBytes === 0 && this.memory.isShort && completeBytes > 0 && completeBytes + bytes > bytesMax / 4) return false;
+    if (ownBytes === 0 && this.memory.isUnderPressure && completeBytes > 0 && completeBytes + bytes > bytesMax / 4) return false;
     return this.#largeBytes + bytes <= bytesMax;
   }
 
   #fitsBehind(bytes: number, isLast: boolean): boolean {
-    const { bytesMax, behindPart = 1 / 4 } = this.options;
-    if (this.memory.isShort) return isLast && this.#largeBytes + bytes <= bytesMax / 4;
+    const { bytesMax, behindFraction: behindPart = 1 / 4 } = this.options;
+    if (this.memory.isUnderPressure) return isLast && this.#largeBytes + bytes <= bytesMax / 4;
     if (this.#largeBytes + bytes > bytesMax) return false;
     return isLast || this.#behindBytes + bytes <= bytesMax * behindPart;
   }
@@ -238,14 +238,14 @@ export class ResponseBudget {
   #drop(holder: Holder): void {
     this.#stopGrowing(holder);
     if (holder.ticket !== undefined) this.#queue.remove(holder.ticket);
-    if (holder.isShort) this.#smallBytes -= holder.bytes;
+    if (holder.isSmall) this.#smallBytes -= holder.bytes;
     else this.#countLarge(holder, -holder.bytes);
     invariant(
       this.#smallBytes >= 0 && this.#largeBytes >= 0,
       "an answer gives back only the memory that it has got",
     );
     holder.bytes = 0;
-    holder.waiting = undefined;
+    holder.pendingRequest = undefined;
     holder.ticket = undefined;
   }
 
@@ -262,7 +262,7 @@ export function connectionKey(flow: FlowKey): string {
 }
 
 /** Returns the bytes that a holder's pending request would add to those of large responses. */
-function addedLargeBytes({ isShort: isSmall, bytes, waiting: pendingRequest }: Holder): number {
+function addedLargeBytes({ isSmall, bytes, pendingRequest }: Holder): number {
   return pendingRequest!.bytes + (isSmall ? bytes : 0);
 }
 
@@ -295,6 +295,6 @@ export function respondWithReservation(
 ): void {
   let isRetained = false;
   const release = (): void => reservation.release();
-  done({ kind: "ok", bytes, ...remainder, memoryHandle: { keep: () => void (isRetained = true), release } });
+  done({ kind: "ok", bytes, ...remainder, memoryHandle: { retain: () => void (isRetained = true), release } });
   if (!isRetained) release();
 }

@@ -23,7 +23,7 @@ export interface ApiCallsOptions {
 export interface ApiCallsDependencies {
   readonly clock: Clock;
   readonly tracker: LeaderTracker;
-  readonly newest: { readonly revision: number };
+  readonly newestSeen: { readonly revision: number };
   readonly tracer: Tracer;
   readonly largeResponses: LargeResponseDelivery;
   readonly listener?: CallListener;
@@ -46,12 +46,12 @@ export class ApiCalls {
    *
    * @param start Returns the call that it began, the code of a failure, or nothing if there is no call to abandon.
    */
-  checked(
+  runChecked(
     context: CallContext,
     done: ResponseCallback,
     start: () => Abandonable | FailureCode | void,
   ): Abandonable | undefined {
-    if (lacksLeader(context, this.dependencies.tracker, done)) return undefined;
+    if (failIfNoLeader(context, this.dependencies.tracker, done)) return undefined;
     try {
       const started = start() ?? NOTHING_TO_ABANDON;
       return typeof started === "string" ? fail(done, started) : started;
@@ -83,8 +83,8 @@ export class ApiCalls {
     const { listener } = this.dependencies;
     const fields = {
       kind,
-      minRevision: context.mayLag === true ? 0 : this.dependencies.newest.revision,
-      isUnseen: context.mayLag,
+      minRevision: context.mayLag === true ? 0 : this.dependencies.newestSeen.revision,
+      isRevisionHidden: context.mayLag,
       bytes,
       startedAt,
       deadline,
@@ -164,7 +164,7 @@ const SPAN_NAMES: Readonly<Record<CallKind, string>> = {
 };
 
 /** Returns whether `request` can be decoded as that type. If not, it fails the call. */
-export function isReadable(
+export function checkDecodable(
   type: { decode(bytes: Uint8Array): unknown },
   request: Uint8Array,
   done: ResponseCallback,
@@ -179,8 +179,8 @@ export function isReadable(
 }
 
 /** Returns whether the caller requires a leader and none is known. If so, it fails the call. */
-export function lacksLeader(context: CallContext, tracker: LeaderTracker, done: ResponseCallback): boolean {
-  if (!context.requireLeader || !tracker.isLeaderless) return false;
+export function failIfNoLeader(context: CallContext, tracker: LeaderTracker, done: ResponseCallback): boolean {
+  if (!context.requireLeader || !tracker.isLeaderMissing) return false;
   fail(done, "no-leader");
   return true;
 }

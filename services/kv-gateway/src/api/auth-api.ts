@@ -2,10 +2,10 @@ import { ROOT, SYSTEM, type AuthCommand, type KeyPermission, type User } from "@
 import type { TokenProvider } from "@quorate/tokens";
 import type { ActorRef, Clock } from "@quorate/base";
 import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH, quorate } from "@quorate/protocol";
-import { encodeAuthCommand, permissionFromWire, keyRangeFromWire, wirePermission } from "@quorate/wire";
+import { encodeAuthCommand, permissionFromWire, keyRangeFromWire, permissionToWire } from "@quorate/wire";
 import type { AuthSnapshot, AuthView } from "../middleware/auth/auth-view";
 import { healthToken } from "../middleware/auth/health-token";
-import { PASSWORD_BYTES_MAX, type Passwords, dummyHashFor } from "../middleware/auth/passwords";
+import { PASSWORD_BYTES_MAX, type PasswordHasher, dummyHashFor } from "../middleware/auth/passwords";
 import type { LimitListener } from "../middleware/limits/limit-counters";
 import type { LoginAttempts } from "../middleware/limits/login-attempts";
 import { type ApiMethod, type CallContext, type ResponseCallback, fail } from "../call/api-method";
@@ -20,7 +20,7 @@ export interface AuthApiDependencies {
   readonly proposer: ActorRef<WriteCall>;
   readonly view: AuthView;
   readonly tokens: TokenProvider;
-  readonly passwords: Passwords;
+  readonly passwords: PasswordHasher;
   /** Returns 32 random bytes in hexadecimal. */
   readonly randomTokenKey: () => string;
   readonly attempts: LoginAttempts;
@@ -95,7 +95,7 @@ export class AuthApi {
 
   /** The password is hashed here, so it never reaches the log. */
   readonly userAdd: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const { AuthUserAddRequest } = etcdserverpb;
       const request = decodeMessage("AuthUserAddRequest", AuthUserAddRequest, bytes);
       const { name, options } = request;
@@ -107,7 +107,7 @@ export class AuthApi {
     });
 
   readonly userChangePassword: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const { AuthUserChangePasswordRequest: type } = etcdserverpb;
       const request = decodeMessage("AuthUserChangePasswordRequest", type, bytes);
       const { name, password, hashedPassword } = request;
@@ -119,7 +119,7 @@ export class AuthApi {
     });
 
   readonly replaceTokenKey: ApiMethod = (_bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const { view, randomTokenKey } = this.dependencies;
       view.current((result) => {
         if ("code" in result) return done({ kind: "failed", failure: result });
@@ -129,7 +129,7 @@ export class AuthApi {
     });
 
   readonly logOut: ApiMethod = (_bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const { view, tokens } = this.dependencies;
       view.currentOrKnown((result) => {
         if ("code" in result) return done({ kind: "failed", failure: result });
@@ -137,13 +137,13 @@ export class AuthApi {
         const { token = "" } = context;
         const user = tokens.callerOf(state, token)?.user;
         if (user !== undefined) context.observer?.identified(user);
-        const ended = tokens.end?.(state, token) ?? false;
+        const ended = tokens.revoke?.(state, token) ?? false;
         done({ kind: "ok", bytes: quorate.api.v1.LogOutResponse.encode({ ended }).finish() });
       });
     });
 
   readonly authenticate: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const { name, password } = decodeMessage(
         "AuthenticateRequest",
         etcdserverpb.AuthenticateRequest,
@@ -175,7 +175,7 @@ export class AuthApi {
         const user = state.users.get(name);
         if (user?.noPassword === true) return fail(done, "no-password-user");
         const hash = user?.passwordHash || dummyHashFor(name, state.users.values());
-        const comparison = { client, password, hash, requestBytes: bytes.length, isWanted: shouldProceed };
+        const comparison = { client, password, hash, requestBytes: bytes.length, shouldProceed };
         const isQueued = passwords.compare(comparison, (isMatch) => {
           if (rejectIfRateLimited()) return;
           if (isMatch && hash === user?.passwordHash) {
@@ -186,7 +186,7 @@ export class AuthApi {
             };
             return done({ kind: "ok", bytes: etcdserverpb.AuthenticateResponse.encode(response).finish() });
           }
-          attempts.failed(name, client);
+          attempts.recordFailure(name, client);
           fail(done, "authentication-failed");
         });
         if (!isQueued) this.#rejectQueueFull(done);
@@ -222,7 +222,7 @@ export class AuthApi {
     etcdserverpb.AuthRoleGetResponse,
     ({ role }, { access: { state } }) => {
       const permissions = role === ROOT ? [ROOT_PERMISSION] : state.roles.get(role)?.permissions;
-      return permissions === undefined ? "role-not-found" : { perm: permissions.map(wirePermission) };
+      return permissions === undefined ? "role-not-found" : { perm: permissions.map(permissionToWire) };
     },
   );
   readonly roleList = this.#readMethod(
@@ -233,7 +233,7 @@ export class AuthApi {
 
   #writeMethod<T>(type: Decoder<T>, toCommand: (request: T) => AuthCommand): ApiMethod {
     return (bytes, context, done) =>
-      this.dependencies.calls.checked(context, done, () =>
+      this.dependencies.calls.runChecked(context, done, () =>
         this.#propose(toCommand(decodeMessage("the request", type, bytes)), context, done),
       );
   }
@@ -244,7 +244,7 @@ export class AuthApi {
     toFields: (request: Request, snapshot: AuthSnapshot) => Omit<Response, "header"> | FailureCode,
   ): ApiMethod {
     return (bytes, context, done) =>
-      this.dependencies.calls.checked(context, done, () => {
+      this.dependencies.calls.runChecked(context, done, () => {
         const request = decodeMessage("the request", type, bytes);
         this.dependencies.view.current((result) => {
           if ("code" in result) return done({ kind: "failed", failure: result });

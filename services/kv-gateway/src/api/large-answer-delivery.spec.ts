@@ -13,7 +13,7 @@ describe("a response that is too large to be joined", () => {
       isOfWrite: kind === "write",
       next: (got: (next: object) => void) => got(part),
       close: jest.fn(),
-      counters: [],
+      sizeListeners: [],
     } as unknown as PartFetcher;
     const done = jest.fn();
     const delivery = new LargeResponseDelivery(new ResponseBudget({ bytesMax: 2 ** 26 }), 2 ** 26);

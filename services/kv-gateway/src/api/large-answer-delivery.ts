@@ -1,14 +1,14 @@
-import { lendMemory } from "@quorate/base";
+import { recycleOnRelease } from "@quorate/base";
 import type { FlowKey } from "@quorate/protocol";
 import type { PartFetcher, NextPart } from "../call/answer-parts";
 import { fail, type ResponseCallback, type CallContext } from "../call/api-method";
 import { unknownOutcome, type RequestFailure } from "../call/request-failure";
 import { flowOfCall } from "../call/shares";
 import { ResponseBudget, respondWithReservation, type MemoryReservation } from "./answer-budget";
-import { FETCHING_BYTES, StreamingSlots } from "./passing-answers";
+import { PREFETCH_BYTES, StreamingSlots } from "./passing-answers";
 
 /** How many responses may be fetched for joining at the same time. */
-export const JOINED_MAX = 8;
+export const CONCURRENT_JOINS_MAX = 8;
 
 const NO_MEMORY_MESSAGE =
   "the request was carried out, but this member has no memory for the values that it returns: read them at the revision before. " +
@@ -21,7 +21,7 @@ const NO_MEMORY_MESSAGE =
  */
 export class LargeResponseDelivery {
   /** The budget for fetching first parts. Only the first part shows how much memory the complete response needs. If first parts shared a budget with complete responses, they could fill it and wait for ever. */
-  readonly #firstParts = new ResponseBudget({ bytesMax: JOINED_MAX * FETCHING_BYTES });
+  readonly #firstParts = new ResponseBudget({ bytesMax: CONCURRENT_JOINS_MAX * PREFETCH_BYTES });
   readonly #streamedReads: StreamingSlots;
   readonly #streamedWrites: StreamingSlots;
   readonly #joinedWrites: ResponseBudget;
@@ -51,7 +51,7 @@ export class LargeResponseDelivery {
   deliver(borrowedHeader: Uint8Array, parts: PartFetcher, context: CallContext, done: ResponseCallback): void {
     const header = new Uint8Array(borrowedHeader);
     // Streamed parts become garbage, which must be collected as fast as they come.
-    parts.counters.push((bytes) => void this.budget.recordArrival(bytes));
+    parts.sizeListeners.push((bytes) => void this.budget.recordArrival(bytes));
     const flow = flowOfCall(context);
     if (context.takesParts === true)
       return this.acquireStreamingSlot(flow, parts.isOfWrite, (slot) =>
@@ -62,7 +62,7 @@ export class LargeResponseDelivery {
       done(outcome);
       joinSlot.release();
     };
-    joinSlot.takeAll(FETCHING_BYTES, () =>
+    joinSlot.takeAll(PREFETCH_BYTES, () =>
       context.batch === undefined
         ? this.#join(header, parts, flow, ended)
         : this.#measure(header, parts, ended),
@@ -79,7 +79,7 @@ export class LargeResponseDelivery {
     isOfWrite: boolean,
     admitted: (slot: Pick<MemoryReservation, "release">) => void,
   ): void {
-    (isOfWrite ? this.#streamedWrites : this.#streamedReads).enter(flow, admitted);
+    (isOfWrite ? this.#streamedWrites : this.#streamedReads).acquire(flow, admitted);
   }
 
   /**
@@ -88,7 +88,7 @@ export class LargeResponseDelivery {
    * @param granted Called once, possibly at once. The reservation must be released.
    */
   reserveForJoining(flow: FlowKey, isOfWrite: boolean, bytes: number, granted: (reservation: MemoryReservation) => void): void {
-    const usesWriteBudget = isOfWrite && bytes <= this.#joinedWrites.bytesMax && !this.budget.hasRoom(bytes, true);
+    const usesWriteBudget = isOfWrite && bytes <= this.#joinedWrites.bytesMax && !this.budget.hasCapacity(bytes, true);
     const reservation = (usesWriteBudget ? this.#joinedWrites : this.budget).open(flow);
     reservation.takeAll(bytes, () => granted(reservation));
   }
@@ -140,7 +140,7 @@ export function joinParts(
   if (first.kind === "lost") return done(first.failure);
   const joined = new Uint8Array(header.length + first.totalBytes);
   // The next response gets this share of the budget as soon as this one is sent. The garbage collector may come much later.
-  lendMemory(joined, (memory) => void memory.transfer(0));
+  recycleOnRelease(joined, (memory) => void memory.transfer(0));
   joined.set(header);
   let { length } = header;
   const add = (part: NextPart): void => {

@@ -2,7 +2,7 @@ import type { FlowKey } from "@quorate/protocol";
 import { ResponseBudget, connectionKey, type MemoryReservation } from "./answer-budget";
 
 /** The memory of one response whose parts are being fetched: the parts that are prefetched, here and at the member. */
-export const FETCHING_BYTES = 4 * 1024 * 1024;
+export const PREFETCH_BYTES = 4 * 1024 * 1024;
 
 /** Limits how many responses are streamed in parts at once. One connection gets at most half of the slots, because it may read slowly. */
 export class StreamingSlots {
@@ -23,7 +23,7 @@ export class StreamingSlots {
    *
    * @param admitted Called once, possibly at once. The slot must be released.
    */
-  enter(flow: FlowKey, admitted: (slot: Pick<MemoryReservation, "release">) => void): void {
+  acquire(flow: FlowKey, admitted: (slot: Pick<MemoryReservation, "release">) => void): void {
     const connection = connectionKey(flow);
     const connectionBudget = this.#byConnection.getOrInsertComputed(
       connection,
@@ -36,6 +36,6 @@ export class StreamingSlots {
       connectionSlot.release();
       if (connectionBudget.usedBytes === 0 && this.#byConnection.get(connection) === connectionBudget) this.#byConnection.delete(connection);
     };
-    connectionSlot.takeAll(FETCHING_BYTES, () => globalSlot.takeAll(FETCHING_BYTES, () => admitted({ release })));
+    connectionSlot.takeAll(PREFETCH_BYTES, () => globalSlot.takeAll(PREFETCH_BYTES, () => admitted({ release })));
   }
 }

@@ -1,6 +1,6 @@
 import { copyBytes, type ActorRef, type Clock } from "@quorate/base";
 import { decodeMessage, quorate, saturatingNumber } from "@quorate/protocol";
-import { appliedLimits, validateQuotaCommand, type QuotaDefinition } from "@quorate/state-machine";
+import { withDefaultLimits, validateQuotaCommand, type QuotaDefinition } from "@quorate/state-machine";
 import { encodeQuotaCommand, encodeQuotaQuery, quotaDefinitionFromWire, quotaErrorText } from "@quorate/wire";
 import { fail, type ResponseCallback, type ApiMethod, type CallContext } from "../call/api-method";
 import type { ReadCall, WriteCall } from "../call/routed-call";
@@ -24,7 +24,7 @@ export class QuotaApi {
   constructor(private readonly dependencies: QuotaApiDependencies) {}
 
   readonly set: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const request = decodeMessage("QuotaSetRequest", quorate.api.v1.QuotaSetRequest, bytes);
       const deadline = this.dependencies.clock.now() + Math.min(context.timeoutMs / 2, COUNTING_MS_MAX);
       this.#change("set", quotaDefinitionFromWire(request), context, (outcome) => {
@@ -35,13 +35,13 @@ export class QuotaApi {
     });
 
   readonly remove: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const request = decodeMessage("QuotaRemoveRequest", quorate.api.v1.QuotaRemoveRequest, bytes);
       this.#change("remove", quotaDefinitionFromWire(request), context, done);
     });
 
   readonly list: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const { calls, readers } = this.dependencies;
       const request = decodeMessage("QuotaListRequest", quorate.api.v1.QuotaListRequest, bytes);
       if (saturatingNumber(request.limit) < 0)
@@ -67,7 +67,7 @@ export class QuotaApi {
     if (calls.isTooLarge(command)) return fail(done, "too-large");
     calls.send(proposer, "quota", command, context, (outcome) => {
       // This gateway knows the change before its caller does.
-      if (outcome.kind === "ok") view.changed({ ...quota, limits: appliedLimits(quota.limits) });
+      if (outcome.kind === "ok") view.applyChange({ ...quota, limits: withDefaultLimits(quota.limits) });
       done(outcome);
     });
   }

@@ -9,7 +9,7 @@ import {
   Subjects,
   type ResponsePartRequest,
 } from "@quorate/wire";
-import { definite } from "./request-failure";
+import { definiteFailure } from "./request-failure";
 import { memberId } from "../../testing/bench";
 import { PartFetcher, type NextPart } from "./answer-parts";
 
@@ -34,7 +34,7 @@ function build(partMs = 0) {
     link.send(() => member.publish(reply, encodeResponsePart({ totalBytes, content })));
   });
   const parts = new PartFetcher(
-    { member: memberId(1), id: 9n, lost: definite("timeout-connection-lost") },
+    { member: memberId(1), id: 9n, lostFailure: definiteFailure("timeout-connection-lost") },
     network.connect("gateway"),
     subjects,
     time,
@@ -125,7 +125,7 @@ describe("the parts of a large response", () => {
     let part: NextPart | undefined;
     parts.next((response) => void (part = response));
     time.advance(withinMs);
-    expect(part).toEqual({ kind: "lost", failure: definite("timeout-connection-lost") });
+    expect(part).toEqual({ kind: "lost", failure: definiteFailure("timeout-connection-lost") });
   });
 
   it("are lost soon if the member isn't connected", () => {

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, type Clock, type Timer } from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
-import { PartPace, type RequestResult, type Transport } from "@quorate/transport";
+import { TransferWindow, type RequestResult, type Transport } from "@quorate/transport";
 import { ALL_PARTS, decodeResponsePart, encodeResponsePartRequest, type Subjects } from "@quorate/wire";
 import type { RequestFailure } from "./request-failure";
 
@@ -10,7 +10,7 @@ export interface PartFetcherOptions {
   /** The response's id at that member. */
   readonly id: bigint;
   /** The failure to report if the member no longer has the response. */
-  readonly lost: RequestFailure;
+  readonly lostFailure: RequestFailure;
 }
 
 export type NextPart =
@@ -40,12 +40,12 @@ const FIRST_KEEP_ALIVE_MS = 500;
 /** Fetches the rest of a large response from the member that holds it, as fast as the caller reads. */
 export class PartFetcher {
   /** Listeners that are called with the size of each part that the caller gets. */
-  readonly counters: ((bytes: number) => void)[] = [];
+  readonly sizeListeners: ((bytes: number) => void)[] = [];
   #size: { readonly totalBytes: number; readonly parts: number } | undefined;
   /** The size of all parts together. 0 unless `measure` has succeeded. */
   totalBytes = 0;
   #isMeasuring = false;
-  readonly #pace: PartPace;
+  readonly #pace: TransferWindow;
   readonly #receivedParts = new Map<number, Uint8Array>();
   /** The next part to request. */
   #nextRequested = 0;
@@ -65,14 +65,14 @@ export class PartFetcher {
     private readonly subjects: Subjects,
     private readonly clock: Clock,
   ) {
-    this.#pace = new PartPace(PACE, clock);
+    this.#pace = new TransferWindow(PACE, clock);
     this.#waitingSince = clock.now();
     this.#keepAliveTimer = this.#scheduleKeepAlive(FIRST_KEEP_ALIVE_MS);
   }
 
   /** True if the request may have changed something. */
   get isOfWrite(): boolean {
-    return this.options.lost.unknownOutcome;
+    return this.options.lostFailure.unknownOutcome;
   }
 
   /**
@@ -174,7 +174,7 @@ export class PartFetcher {
     const isLast = this.#nextReturned === parts;
     if (isLast) this.close();
     else this.#prefetch();
-    for (const listener of this.counters) listener(content.length);
+    for (const listener of this.sizeListeners) listener(content.length);
     done({ kind: "part", content, totalBytes, isLast });
   }
 
@@ -183,7 +183,7 @@ export class PartFetcher {
     this.#done = undefined;
     this.#isLost = true;
     this.close();
-    done?.({ kind: "lost", failure: this.options.lost });
+    done?.({ kind: "lost", failure: this.options.lostFailure });
   }
 
   #scheduleKeepAlive(afterMs: number): Timer {

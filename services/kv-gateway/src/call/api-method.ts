@@ -1,11 +1,11 @@
 import type { Caller } from "@quorate/auth";
 import type { KeyRange } from "@quorate/mvcc";
 import { tooLargeText } from "@quorate/grpc";
-import type { JsonInputOptions, JsonOutputOptions, WriteStamp } from "@quorate/protocol";
+import type { JsonInputOptions, JsonOutputOptions, WriteSequence } from "@quorate/protocol";
 import type { TraceContext } from "@quorate/telemetry";
 import type { CallOutcome } from "./routed-call";
 import type { ClientOrigin } from "./client-origin";
-import { type FailureCode, type RequestFailure, definite } from "./request-failure";
+import { type FailureCode, type RequestFailure, definiteFailure } from "./request-failure";
 
 /** The largest response that fits into one NATS reply or one JSON text. */
 export const RESPONSE_BYTES_MAX = 48 * 1024 * 1024;
@@ -43,7 +43,7 @@ export interface CallContext {
   readonly watchable?: WatchableRanges;
   readonly client?: ClientOrigin;
   /** Set for a message of writes from the client library. With it, the leader fences the writes that the client has given up. */
-  readonly stamp?: WriteStamp | undefined;
+  readonly stamp?: WriteSequence | undefined;
   /** Set if the request is written to the audit log. */
   readonly observer?: CallObserver;
 }
@@ -54,7 +54,7 @@ export interface CallTrace extends Pick<CallObserver, "identified"> {
   readonly context: TraceContext;
   end(failure?: RequestFailure, revision?: number): void;
   /** Ends the span because the caller has stopped waiting. */
-  left(): void;
+  endAsAbandoned(): void;
 }
 
 /** Is notified of what the gateway learns about a request while handling it, for the audit log. */
@@ -76,7 +76,7 @@ export interface CallObserver {
 /** The ranges that a caller may watch. They change with users and roles. */
 export interface WatchableRanges {
   /** True if the gateway knows this version of the users and roles. */
-  knows(version: number | undefined): boolean;
+  knowsAuthVersion(version: number | undefined): boolean;
   /** Waits until the gateway knows this version of the users and roles, or the current one. Returns a function that cancels the wait. */
   whenCurrent(version: number | undefined, done: () => void): () => void;
   /** Returns the user who watches, if there is one. Must follow {@link whenCurrent}. */
@@ -111,14 +111,14 @@ export type ApiMethod = (
 
 /** Fails a call with a definite failure: the request had no effect. */
 export function fail(done: ResponseCallback, code: FailureCode, detail?: string): undefined {
-  done({ kind: "failed", failure: definite(code, detail) });
+  done({ kind: "failed", failure: definiteFailure(code, detail) });
 }
 
 /**
  * Refuses the requests that are too large for gRPC. etcd's JSON gateway calls its own gRPC server, so it has the same limit. Here the
  * limit also keeps requests to members below the broker's largest message.
  */
-export function limited(method: ApiMethod, messageBytesMax: number): ApiMethod {
+export function withSizeLimit(method: ApiMethod, messageBytesMax: number): ApiMethod {
   return (request, context, done) => {
     const { length } = request;
     if (length <= messageBytesMax) return method(request, context, done);

@@ -1,4 +1,4 @@
-import { withoutMapping } from "@quorate/tls";
+import { unmapIpv4 } from "@quorate/tls";
 
 /** Where a request comes from. */
 export interface ClientOrigin {
@@ -17,6 +17,6 @@ export interface RemoteEnd {
 
 export function formatAddress({ remoteAddress, remotePort }: RemoteEnd): string {
   if (remoteAddress === undefined) return "unix";
-  const host = withoutMapping(remoteAddress);
+  const host = unmapIpv4(remoteAddress);
   return host.includes(":") ? `[${host}]:${remotePort}` : `${host}:${remotePort}`;
 }

@@ -8,8 +8,8 @@ import {
 } from "@quorate/protocol";
 import type { ApiMethod } from "./api-method";
 import type { CallOutcome } from "./routed-call";
-import { JsonText } from "./json-text";
-import { definite, type RequestFailure } from "./request-failure";
+import { ChunkedJson } from "./json-text";
+import { definiteFailure, type RequestFailure } from "./request-failure";
 
 /** The largest response, in encoded bytes, that is converted to JSON in one turn of the event loop. It takes a few milliseconds. */
 const SYNC_JSON_BYTES_MAX = 256 * 1024;
@@ -41,8 +41,8 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
       const { bytes, memoryHandle: hold } = outcome;
       if (bytes.length <= SYNC_JSON_BYTES_MAX)
         return done(jsonOutcome(messages.response, bytes, context.json));
-      hold?.keep();
-      const json = new JsonText(
+      hold?.retain();
+      const json = new ChunkedJson(
         messages.response,
         hold === undefined ? new Uint8Array(bytes) : bytes,
         hold,
@@ -64,11 +64,11 @@ function jsonOutcome(type: string, bytes: Uint8Array, options?: JsonOutputOption
 }
 
 function conversionFailure(reason = "it is no message"): CallOutcome {
-  return { kind: "failed", failure: definite("internal", `Cannot show the answer: ${reason}`) };
+  return { kind: "failed", failure: definiteFailure("internal", `Cannot show the answer: ${reason}`) };
 }
 
 function malformed(type: string, error: unknown): RequestFailure {
   if (error instanceof TooManyEntriesError && type === "etcdserverpb.TxnRequest")
-    return definite("too-many-operations");
-  return definite("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
+    return definiteFailure("too-many-operations");
+  return definiteFailure("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
 }

@@ -4,7 +4,7 @@ import { jsonChunks, type JsonOutputOptions } from "@quorate/protocol";
 const CHUNKS_PER_TURN = 32;
 
 /** Produces the JSON of a large response chunk by chunk. Converting it at once would block the thread, or exceed the maximum length of a string. */
-export class JsonText {
+export class ChunkedJson {
   readonly #chunks: Iterator<Uint8Array, void>;
 
   /**

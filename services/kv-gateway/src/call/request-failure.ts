@@ -32,7 +32,7 @@ export interface RequestFailure {
 }
 
 /** Returns a failure after which the request has no effect. */
-export function definite(code: FailureCode, detail?: string): RequestFailure {
+export function definiteFailure(code: FailureCode, detail?: string): RequestFailure {
   return detail === undefined ? { code, unknownOutcome: false } : { code, unknownOutcome: false, detail };
 }
 
@@ -42,17 +42,17 @@ export function definite(code: FailureCode, detail?: string): RequestFailure {
  * @param retryMs After how long the client may retry.
  */
 export function tooManyRequests(retryMs: number): RequestFailure {
-  return { ...definite("too-many-requests"), retryMs: Math.ceil(retryMs) };
+  return { ...definiteFailure("too-many-requests"), retryMs: Math.ceil(retryMs) };
 }
 
 /** Returns the failure for an exceeded rate quota or watcher quota. */
 export function quotaExceeded(quota: QuotaRefusal): RequestFailure {
-  const failure = { ...definite("quota-exceeded", quotaRefusalText(quota)), quota };
+  const failure = { ...definiteFailure("quota-exceeded", quotaRefusalText(quota)), quota };
   return quota.retryMs === undefined ? failure : { ...failure, retryMs: quota.retryMs };
 }
 
 export function staleWrite(epoch: string): RequestFailure {
-  return { ...definite("stale-write"), epoch };
+  return { ...definiteFailure("stale-write"), epoch };
 }
 
 /** Returns a failure after which the gateway can't know whether the request took effect. */
@@ -111,6 +111,6 @@ export type FailureListener = (
 ) => void;
 
 /** Redacts what an error text quotes, which may be a part of the request: a value, or even a password. Only the client that has sent it may read it, not whoever reads logs. */
-export function unquotedText(text: string): string {
+export function redactQuoted(text: string): string {
   return text.replace(/".*"/s, '"…"');
 }

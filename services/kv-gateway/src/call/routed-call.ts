@@ -1,13 +1,13 @@
 import type { Caller } from "@quorate/auth";
-import type { KeptValue, KeyRange, PutRequest, TxnRequest } from "@quorate/mvcc";
-import type { WriteStamp } from "@quorate/protocol";
+import type { RewrittenValue, KeyRange, PutRequest, TxnRequest } from "@quorate/mvcc";
+import type { WriteSequence } from "@quorate/protocol";
 import type { TraceContext } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
 import { EMPTY_BYTES, type Instant, type JoinedBytes } from "@quorate/base";
 import type { AnswerStream } from "@quorate/transport";
 import type { PartFetcher } from "./answer-parts";
-import type { JsonText } from "./json-text";
+import type { ChunkedJson } from "./json-text";
 import type { RequestFailure } from "./request-failure";
 
 /** The type of request in the bytes of a call. */
@@ -36,7 +36,7 @@ export type CallOutcome =
        * Set for a large JSON response, if the caller takes parts. `bytes` is empty. The receiver must read it to the end or
        * close it.
        */
-      readonly json?: JsonText;
+      readonly json?: ChunkedJson;
       /** Set together with `memoryHandle` for a large response to a batch, or to a range whose caller takes parts: the data after `bytes`. */
       readonly chunks?: JoinedBytes;
       /** Set for a response to a batch that is too large for one message. `bytes` is empty. The receiver must close it. */
@@ -49,13 +49,13 @@ export type CallOutcome =
 /** A handle to the memory of a large response, which counts against the budget for such responses. */
 export interface ResponseMemoryHandle {
   /** Keeps the bytes valid until `release` instead of until the callback returns. */
-  keep(): void;
+  retain(): void;
   /** Frees the memory. Idempotent. */
   release(): void;
 }
 
 /** The handle of a response that owns its memory, and counts against no budget. */
-const UNBUDGETED: ResponseMemoryHandle = { keep: () => {}, release: () => {} };
+const UNBUDGETED: ResponseMemoryHandle = { retain: () => {}, release: () => {} };
 
 /** True if the response counts against a budget. Only then can it wait for its client without a limit of its own. */
 export function isBudgeted(handle: ResponseMemoryHandle | undefined): handle is ResponseMemoryHandle {
@@ -70,7 +70,7 @@ export interface CallListener {
    */
   ended(call: RoutedCall, outcome: CallOutcome | undefined): void;
   /** Called for a write with `ignore_value` that has taken effect, before or after `ended`. The keys are borrowed. */
-  valuesRewritten?(call: RoutedCall, values: readonly KeptValue[]): void;
+  valuesRewritten?(call: RoutedCall, values: readonly RewrittenValue[]): void;
 }
 
 /** One attempt to send a batch to a member. The calls of the batch share this object. */
@@ -91,7 +91,7 @@ export interface RoutedCallFields<K extends CallKind> {
   /** A serializable read must show at least this revision. Default: 0. */
   readonly minRevision?: number;
   /** True if no client gets the revision of the response. */
-  readonly isUnseen?: boolean | undefined;
+  readonly isRevisionHidden?: boolean | undefined;
   /** Set if the call is traced. */
   readonly traceContext?: TraceContext;
   /** Set while authentication is on. */
@@ -102,7 +102,7 @@ export interface RoutedCallFields<K extends CallKind> {
   /** The name that a NATS client gives itself. */
   readonly service?: string | undefined;
   /** Lets the leader fence the writes that the client has given up. All calls of a message share this object. */
-  readonly stamp?: WriteStamp | undefined;
+  readonly stamp?: WriteSequence | undefined;
   readonly listener?: CallListener | undefined;
   readonly done: (outcome: CallOutcome) => void;
 }
@@ -119,13 +119,13 @@ export class RoutedCall<K extends CallKind = CallKind> {
   readonly startedAt: Instant;
   readonly deadline: Instant;
   readonly minRevision: number;
-  readonly isUnseen: boolean;
+  readonly isRevisionHidden: boolean;
   readonly traceContext: TraceContext | undefined;
   readonly caller: Caller | undefined;
   readonly certifiedName: string | undefined;
   readonly address: string | undefined;
   readonly service: string | undefined;
-  readonly stamp: WriteStamp | undefined;
+  readonly stamp: WriteSequence | undefined;
   readonly #listener: CallListener | undefined;
   /** The first key that the request names. */
   key = EMPTY_BYTES;
@@ -141,7 +141,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
   /** The attempt with which the call was sent. Unset while the call waits in a queue. */
   attempt: Attempt | undefined;
   /** True if one large response is better than several smaller ones. */
-  takesLarge = false;
+  prefersLarge = false;
   /** True for a slice whose whole range is wanted in parts. */
   inParts = false;
   /** Set for a write that shares its message with other calls: see `CallContext.batch`. */
@@ -151,13 +151,13 @@ export class RoutedCall<K extends CallKind = CallKind> {
   /** The minimum cost that is assumed, unless the last call of this kind, connection and prefix was cheap. */
   assumedCostUnlessCheap = 0;
   /** Set if the write must be checked right before it is sent. Returns the failure if it is refused. */
-  lastCheck: (() => RequestFailure | undefined) | undefined;
+  checkBeforeSend: (() => RequestFailure | undefined) | undefined;
   /** The bytes that the write has stored beyond those of its request. Set with the response. */
   rewrittenBytes = 0;
   /** Numbers the writes in the order in which they were first sent, from 1. */
   sendSequence = 0;
   /** True if a later write of the same connection and key may have taken effect. This one must not be sent again then. */
-  isOvertaken = false;
+  laterWriteMayHaveApplied = false;
   #done: ((outcome: CallOutcome) => void) | undefined;
 
   constructor(fields: RoutedCallFields<K>) {
@@ -166,7 +166,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.startedAt = fields.startedAt;
     this.deadline = fields.deadline;
     this.minRevision = fields.minRevision ?? 0;
-    this.isUnseen = fields.isUnseen ?? false;
+    this.isRevisionHidden = fields.isRevisionHidden ?? false;
     this.traceContext = fields.traceContext;
     this.caller = fields.caller;
     this.certifiedName = fields.certifiedName;
@@ -178,7 +178,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
   }
 
   /** Records the values that the member has reported as written again, even if the caller has disconnected. */
-  recordRewrittenValues(values: readonly KeptValue[]): void {
+  recordRewrittenValues(values: readonly RewrittenValue[]): void {
     for (const { bytes } of values) this.rewrittenBytes += bytes;
     if (this.rewrittenBytes > 0) this.#listener?.valuesRewritten?.(this, values);
   }

@@ -46,7 +46,7 @@ export interface StreamCall {
 }
 
 /** The call of a stream that ended while it was opened. */
-export const ENDED: StreamCall = {
+export const ENDED_STREAM_CALL: StreamCall = {
   receive: () => undefined,
   endOfRequests: () => undefined,
   drained: () => undefined,

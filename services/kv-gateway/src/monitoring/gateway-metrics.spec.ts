@@ -38,7 +38,7 @@ describe("GatewayMetrics", () => {
     nodes[1].leads(2);
     settle();
     expect([shown("of_member"), shown("etcd_server_is_leader")]).toEqual(["1", "0"]);
-    nodes[0].tellsStatus = false;
+    nodes[0].respondsToStatus = false;
     expect(shown("of_member")).toBeUndefined();
     expect([shown("of_member"), shown("etcd_server_is_leader")]).toEqual(["2", "1"]);
   });
@@ -49,7 +49,7 @@ describe("GatewayMetrics", () => {
     nodes[0].leads(1);
     settle();
     expect(shown("etcd_server_has_leader")).toBe("1");
-    nodes[0].tellsStatus = false;
+    nodes[0].respondsToStatus = false;
     expect(shown("etcd_server_has_leader")).toBe("0");
   });
 });

@@ -34,7 +34,7 @@ export class GatewayMetrics {
     >,
     private readonly registry: MetricRegistry,
     /** The registry for the metrics whose labels name services. */
-    private readonly named = registry,
+    private readonly namedRegistry = registry,
   ) {
     registerProcessMetrics(registry);
     this.#registerVersions();
@@ -138,7 +138,7 @@ export class GatewayMetrics {
       "etcd_debugging_mvcc_watcher_total",
       "Watchers on all watch streams. In a member also those of NATS clients at its fan-out.",
       () => {
-        const { watcherCount, nearFanout: localFanout } = this.gateway.watch;
+        const { watcherCount, localFanout } = this.gateway.watch;
         const localReports = this.#statusReports.filter(({ sender }) => sender === localFanout?.toString(16));
         return watcherCount + countWatchers(countNatsWatchers(localReports));
       },
@@ -146,7 +146,7 @@ export class GatewayMetrics {
     registry.observe("gauge", "quorate_nats_watchers", "Watchers of NATS clients in the whole cluster.", () =>
       countWatchers(countNatsWatchers(this.#statusReports)),
     );
-    this.named.observe(
+    this.namedRegistry.observe(
       "gauge",
       "quorate_service_watchers",
       "Watchers of NATS clients in the whole cluster, with the label service.",
@@ -174,7 +174,7 @@ export class GatewayMetrics {
     const { registry } = this;
     const { proposer, readers } = this.gateway;
     for (const [step, histogram] of Object.entries(this.gateway.activity.waits))
-      registry.show(
+      registry.registerHistogram(
         "quorate_gateway_wait_seconds",
         "Time that a request waited in the gateway's queue, and for a member's answer.",
         histogram,

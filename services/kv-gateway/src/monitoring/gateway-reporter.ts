@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
-import { type Clock, type Timer, everyBeat } from "@quorate/base";
+import { type Clock, type Timer, setAlignedInterval } from "@quorate/base";
 import type { StatusReports } from "@quorate/inspection";
-import { contained } from "@quorate/telemetry";
+import { guardTelemetry } from "@quorate/telemetry";
 import type { StatusReport } from "@quorate/wire";
 import type { Gateway } from "../gateway";
 import type { MemberId } from "../routing/leader-view";
@@ -37,8 +37,8 @@ export class GatewayReporter {
     >,
     private readonly clock: Clock,
   ) {
-    const report = (): void => contained("metrics", () => this.#report());
-    this.#timer = everyBeat(clock, INTERVAL_MS, report);
+    const report = (): void => guardTelemetry("metrics", () => this.#report());
+    this.#timer = setAlignedInterval(clock, INTERVAL_MS, report);
     options.setStatusReportSource?.(() => this.#buildReport());
     report();
   }
@@ -49,7 +49,7 @@ export class GatewayReporter {
   }
 
   #reportRefusals(member: MemberId): void {
-    const { events, told: markReported } = this.gateway.activity.refusals.news(this.#counterId);
+    const { events, markReported } = this.gateway.activity.refusals.unreported(this.#counterId);
     if (events.length === 0) return;
     this.gateway.queries.timeline(member, { told: events }, INTERVAL_MS, (status) => {
       if (status !== undefined) markReported();

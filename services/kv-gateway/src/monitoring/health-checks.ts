@@ -2,11 +2,11 @@ import { SYSTEM } from "@quorate/auth";
 import { utf8 } from "@quorate/base";
 import {
   brokerCheck,
-  instantCheck,
-  runChecks,
+  synchronousCheck,
+  runHealthChecks,
   type HealthCheck,
-  type HealthVerdict,
-  type StopNotice,
+  type HealthResultCallback,
+  type ShutdownState,
 } from "@quorate/http-server";
 import { etcdserverpb } from "@quorate/protocol";
 import type { Transport } from "@quorate/transport";
@@ -21,14 +21,14 @@ export type AlarmName = string;
 type HealthCallback = (reason: string | undefined, warning?: string) => void;
 
 /** What the member in the same process adds to `/livez`. */
-export interface MemberLife {
+export interface MemberLiveness {
   readonly checks: readonly HealthCheck[];
   /** The preconditions of the read check. While one fails, the member has a reason not to serve a read, which a restart would not remove. */
-  readonly canRead: readonly HealthCheck[];
+  readonly readPreconditions: readonly HealthCheck[];
 }
 
 export interface HealthChecksDependencies {
-  readonly memberLife?: MemberLife | undefined;
+  readonly memberLiveness?: MemberLiveness | undefined;
   /** Checks that watches work. Default: no such check. */
   readonly watchCheck?: HealthCheck | undefined;
   /** Fails while another cluster of the same name runs. Default: it isn't checked. */
@@ -37,7 +37,7 @@ export interface HealthChecksDependencies {
   readonly tracker: Pick<LeaderTracker, "leader">;
   readonly directory: Pick<MemberDirectory, "homeMember" | "isHomeReplaced" | "isLearner" | "isStandby">;
   readonly transport: Pick<Transport, "status">;
-  readonly stopNotice: StopNotice;
+  readonly stopNotice: ShutdownState;
   /** Reads the active alarms; none if no member responds in time. `warning` is for people, and fails no check. */
   readonly alarms: (done: (active: readonly AlarmName[], warning?: string) => void) => void;
 }
@@ -56,7 +56,7 @@ export class HealthChecks {
   readonly readyz: readonly HealthCheck[];
 
   constructor(private readonly dependencies: HealthChecksDependencies) {
-    const { alarms, transport, stopNotice, memberLife: memberLiveness, watchCheck, clusterCheck } = dependencies;
+    const { alarms, transport, stopNotice, memberLiveness, watchCheck, clusterCheck } = dependencies;
     this.livez = [
       { name: "serializable_read", run: (done) => this.#readOwnData(done) },
       ...(memberLiveness?.checks ?? []),
@@ -69,7 +69,7 @@ export class HealthChecks {
       },
       { name: "serializable_read", run: (done) => this.#read(true, done) },
       { name: "linearizable_read", run: (done) => this.#read(false, done) },
-      instantCheck("non_learner", () => (this.#isLearner() ? "the member is a learner" : undefined)),
+      synchronousCheck("non_learner", () => (this.#isLearner() ? "the member is a learner" : undefined)),
       brokerCheck(() => transport.status),
       stopNotice.check,
       ...[watchCheck, clusterCheck].filter((check) => check !== undefined),
@@ -82,7 +82,7 @@ export class HealthChecks {
    * @param exclude Alarms to ignore.
    * @param serializable True: no leader is needed.
    */
-  overall(exclude: readonly AlarmName[], serializable: boolean, done: HealthCallback): void {
+  checkHealth(exclude: readonly AlarmName[], serializable: boolean, done: HealthCallback): void {
     const { stopNotice, clusterCheck } = this.dependencies;
     if (stopNotice.isStopping) return done("STOPPING");
     // Liveness probes set `serializable`, and a restart doesn't end a split brain.
@@ -108,12 +108,12 @@ export class HealthChecks {
   }
 
   /** The liveness read. It passes for a gateway without a member, which has no data of its own: its reads fail for the faults of other processes. */
-  #readOwnData(done: HealthVerdict): void {
-    const { memberLife: memberLiveness, transport, stopNotice } = this.dependencies;
+  #readOwnData(done: HealthResultCallback): void {
+    const { memberLiveness, transport, stopNotice } = this.dependencies;
     const ifShouldBeReadable = (next: () => void): void => {
       if (memberLiveness === undefined || transport.status !== "connected" || stopNotice.isStopping)
         return done(undefined);
-      runChecks(memberLiveness.canRead, (faults) => (faults.some(Boolean) ? done(undefined) : next()));
+      runHealthChecks(memberLiveness.readPreconditions, (faults) => (faults.some(Boolean) ? done(undefined) : next()));
     };
     ifShouldBeReadable(() =>
       this.#read(true, (fault, code) =>

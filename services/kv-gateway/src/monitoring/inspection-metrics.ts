@@ -79,10 +79,10 @@ export function registerNamedMetrics(
 export function registerQuotaMetrics(
   registry: MetricRegistry,
   namedRegistry: MetricRegistry,
-  sampler: Pick<QuotaSampler, "fullest" | "fullestParts">,
+  sampler: Pick<QuotaSampler, "mostUtilized" | "peakUtilization">,
 ): void {
   const samples = (field: "used" | "limit") => (): Sample[] =>
-    sampler.fullest.map(({ kind, name, resource, [field]: value }) => ({
+    sampler.mostUtilized.map(({ kind, name, resource, [field]: value }) => ({
       labels: { kind, name, resource },
       value,
     }));
@@ -102,7 +102,7 @@ export function registerQuotaMetrics(
     "gauge",
     "quorate_quota_fullest_ratio",
     "The highest ratio of usage to quota limit among all prefixes and users.",
-    () => Array.from(sampler.fullestParts, ([resource, value]) => ({ labels: { resource }, value })),
+    () => Array.from(sampler.peakUtilization, ([resource, value]) => ({ labels: { resource }, value })),
   );
 }
 

@@ -18,7 +18,7 @@ export class QueueGroupClients {
   }
 
   /** Called for each request that has come through the queue group. */
-  readonly saw = ({ subject, payload, headers, reply }: InboundMessage): void => {
+  readonly recordRequest = ({ subject, payload, headers, reply }: InboundMessage): void => {
     // Every library sends an empty message there when it looks for the cluster.
     if (reply === undefined || payload.length === 0 || !subject.endsWith(".kv.batch")) return;
     const name = parseServiceHeader(headerOf(headers, "quorate-service")) ?? callerFromReplySubject(reply);

@@ -78,10 +78,10 @@ export const HANDLERS: Readonly<Record<OperationName, Handler>> = {
   "quorate.api.v1.Tokens/LogOut": { call: ({ auth }) => auth.logOut },
 
   "quorate.api.v1.Quotas/QuotaSet": {
-    call: ({ quotas, quotaGuard }) => quotaGuard.announcing("set", quotas.set),
+    call: ({ quotas, quotaGuard }) => quotaGuard.withBroadcast("set", quotas.set),
   },
   "quorate.api.v1.Quotas/QuotaRemove": {
-    call: ({ quotas, quotaGuard }) => quotaGuard.announcing("remove", quotas.remove),
+    call: ({ quotas, quotaGuard }) => quotaGuard.withBroadcast("remove", quotas.remove),
   },
   "quorate.api.v1.Quotas/QuotaList": { call: ({ quotas }) => quotas.list },
 

@@ -1,8 +1,8 @@
 import { rpcSchemaOf, type Permission, OPERATIONS, operationNames } from "@quorate/protocol";
 import type { RequestAudit } from "../middleware/audit/request-audit";
 import { guardedMethod, guardedStream } from "../middleware/auth/guards";
-import type { Login } from "../middleware/auth/login";
-import { checkedFirst, streamCheckedFirst } from "../middleware/limits/first-checks";
+import type { Authenticator } from "../middleware/auth/login";
+import { withFirstChecks, streamWithFirstChecks } from "../middleware/limits/first-checks";
 import { withinMemory } from "../middleware/limits/open-streams";
 import type { CallMeters } from "../middleware/metrics/call-meters";
 import { countedMethod, countedStream } from "../middleware/metrics/message-meter";
@@ -25,7 +25,7 @@ export interface ApiMethods {
  */
 export function apiMethods(
   gateway: Gateway,
-  login: Login,
+  login: Authenticator,
   meters: Pick<CallMeters, "createMessageMeter">,
   audit?: RequestAudit,
 ): ApiMethods {
@@ -40,7 +40,7 @@ export function apiMethods(
       const rateLimited = gateway.rates.method(name, call(gateway));
       const checked = checkedMethod(name, permission, rateLimited, login, audit);
       const method = name === "etcdserverpb.KV/Range" ? refusingProbeAtLearner(checked, gateway) : checked;
-      unary[name] = countedMethod(gateway.traces.method(name, checkedFirst(method, request, gateway)), meter);
+      unary[name] = countedMethod(gateway.traces.method(name, withFirstChecks(method, request, gateway)), meter);
     }
     if (stream !== undefined) {
       const paced = gateway.streamPacer.stream(name, stream(gateway));
@@ -48,7 +48,7 @@ export function apiMethods(
       const guarded = guardedStream(permission, rateLimited, login);
       const audited = audit?.stream(name, guarded) ?? guarded;
       streams[name] = countedStream(
-        gateway.traces.stream(name, streamCheckedFirst(audited, request, gateway)),
+        gateway.traces.stream(name, streamWithFirstChecks(audited, request, gateway)),
         meter,
       );
     }
@@ -61,7 +61,7 @@ export function checkedMethod(
   name: string,
   permission: Permission,
   method: ApiMethod,
-  login: Login,
+  login: Authenticator,
   audit: RequestAudit | undefined,
 ): ApiMethod {
   const guarded = guardedMethod(permission, method, login);

@@ -10,7 +10,7 @@ import {
   DeadlineTimer,
 } from "@quorate/base";
 import type { RoutedCall, Attempt } from "../call/routed-call";
-import { definite, tooManyRequests, unknownOutcome, type RequestFailure } from "../call/request-failure";
+import { definiteFailure, tooManyRequests, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import type { NewestRevision } from "./newest-revision";
 import { CallQueue, type CallQueueOptions, type QueueLimit } from "./call-queue";
 
@@ -22,7 +22,7 @@ export interface BatchDependencies {
   readonly scheduler: Scheduler;
   /** Returns the member id to put into response headers. */
   readonly answerAs: () => RespondAs;
-  readonly newest: NewestRevision;
+  readonly newestSeen: NewestRevision;
   /** Called for each call that is refused because the queue is full. */
   readonly limitReached?: (limit: QueueLimit) => void;
 }
@@ -69,9 +69,9 @@ export abstract class BatchSender<
 
   /** Adds a call. It fails at once if the sender stops, or if the queue is full and its client has the most in it. */
   tell(call: C): void {
-    if (this.#stopping) return call.fail(definite("stopped"));
+    if (this.#stopping) return call.fail(definiteFailure("stopped"));
     this.queue.push(call);
-    this.#deadlines.setBy(call.deadline, DEADLINE_SPACING_MS);
+    this.#deadlines.fireBy(call.deadline, DEADLINE_SPACING_MS);
     this.scheduleSend();
   }
 
@@ -84,11 +84,11 @@ export abstract class BatchSender<
   close(): void {
     this.stopIntake();
     this.#deadlines.cancel();
-    for (const call of this.queue.takeExpired(Infinity).expired) call.fail(definite("stopped"));
+    for (const call of this.queue.takeExpired(Infinity).expired) call.fail(definiteFailure("stopped"));
     for (const batch of [...this.inFlight]) {
       this.inFlight.delete(batch);
       for (const call of batch.calls)
-        call.fail(call.isWrite ? unknownOutcome("stopped") : definite("stopped"));
+        call.fail(call.isWrite ? unknownOutcome("stopped") : definiteFailure("stopped"));
     }
   }
 
@@ -96,7 +96,7 @@ export abstract class BatchSender<
   protected abstract sendBatches(): void;
 
   /** Returns the failure of a call whose deadline has passed. */
-  protected abstract lateFailure(call: C, isInFlight: boolean): RequestFailure;
+  protected abstract deadlineFailure(call: C, isInFlight: boolean): RequestFailure;
 
   protected scheduleSend(): void {
     if (this.#isSendScheduled || this.queue.size === 0) return;
@@ -147,7 +147,7 @@ export abstract class BatchSender<
   }
 
   /** Records what the calls of a completed batch have cost. */
-  protected learn({ calls }: Batch, results: readonly Result[]): void {
+  protected recordCosts({ calls }: Batch, results: readonly Result[]): void {
     this.#lastResponseAt = this.dependencies.clock.now();
     const headers = calls[0]!.attempt?.responseHeaders;
     const { apply = 0, read = 0 } = headers === undefined ? {} : readMemberWaits(headers);
@@ -171,17 +171,17 @@ export abstract class BatchSender<
     const isWorking = now - this.#lastResponseAt < RECENT_RESPONSE_MS;
     for (const call of waiting.expired) {
       if (isWorking && call.startedAt < this.#lastResponseAt) this.refuse(call, "waiting-requests");
-      else this.fail(call, this.lateFailure(call, false));
+      else this.fail(call, this.deadlineFailure(call, false));
     }
     let { next } = waiting;
     for (const { calls } of this.inFlight) {
       for (const call of calls) {
         if (call.settled) continue;
         if (call.deadline > now) next = Math.min(next, call.deadline);
-        else this.fail(call, this.lateFailure(call, true));
+        else this.fail(call, this.deadlineFailure(call, true));
       }
     }
-    if (next < Infinity) this.#deadlines.setBy(next, DEADLINE_SPACING_MS);
+    if (next < Infinity) this.#deadlines.fireBy(next, DEADLINE_SPACING_MS);
   }
 }
 

@@ -45,14 +45,14 @@ export class CallCosts {
    * @param workMs The time in which the member applied or read the batch. The calls with ranges share it.
    */
   learn(calls: readonly RoutedCall[], results: readonly Result[], workMs: number): void {
-    const ranges = workMs === 0 ? 0 : calls.filter(touchesMany).length;
+    const ranges = workMs === 0 ? 0 : calls.filter(touchesManyKeys).length;
     for (let index = 0; index < calls.length; index += 1) {
       const call = calls[index]!;
       const result = results[index]!;
       // Reads report no cost, and no count shows the deleted rows that a range has passed. The member's time shows both.
       const estimated =
         (result.ok ? result.bytes.length : 0) +
-        (ranges > 0 && touchesMany(call) ? (workMs * COST_PER_MS) / ranges : 0);
+        (ranges > 0 && touchesManyKeys(call) ? (workMs * COST_PER_MS) / ranges : 0);
       const cost = Math.max(estimated, (result.cost?.bytes ?? 0) - call.bytes.length);
       if (call.assumedCostUnlessCheap > 0 && result.ok) this.#recordCheapness(costKeyOf(call), cost);
       if (cost > BULK_COST) this.#remember(costKeyOf(call), Math.min(cost, COST_MAX));
@@ -80,10 +80,10 @@ export class CallCosts {
 }
 
 function costKeyOf(call: RoutedCall): string {
-  return `${call.address} ${call.kind} ${prefixHash(call.key, 2)} ${touchesMany(call)}`;
+  return `${call.address} ${call.kind} ${prefixHash(call.key, 2)} ${touchesManyKeys(call)}`;
 }
 
-export function touchesMany({ kind, request }: RoutedCall): boolean {
+export function touchesManyKeys({ kind, request }: RoutedCall): boolean {
   return request === undefined ? kind === "lease-revoke" : !everyRange(request, isOneKey);
 }
 

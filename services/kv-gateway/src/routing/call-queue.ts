@@ -52,11 +52,11 @@ export class CallQueue<C extends RoutedCall> {
   get isFilling(): boolean {
     const { callsMax, bytesMax, memory } = this.options;
     const fillFraction = Math.max(this.size / callsMax, this.#bytes / bytesMax);
-    return fillFraction > FILLING_FRACTION || memory?.isShort === true;
+    return fillFraction > FILLING_FRACTION || memory?.isUnderPressure === true;
   }
 
   /** The calls of refused batches that wait, in the order in which they were first sent. */
-  get returned(): readonly C[] {
+  get requeued(): readonly C[] {
     return this.#requeued;
   }
 
@@ -67,7 +67,7 @@ export class CallQueue<C extends RoutedCall> {
 
   /** Adds a call. If the queue is full, calls of the largest consumer are evicted, which may be the sender of this call. */
   push(call: C): void {
-    this.options.memory?.took(call.bytes.length);
+    this.options.memory?.recordAllocation(call.bytes.length);
     this.#fresh.push(call);
     this.#bytes += call.bytes.length;
     // Calls that were accepted before memory got short may stay: no more is evicted than the new call needs.
@@ -84,7 +84,7 @@ export class CallQueue<C extends RoutedCall> {
   }
 
   /** Returns the calls of a refused batch to the head of the queue. The limits don't apply, since the calls were accepted before. */
-  putBack(calls: readonly C[]): void {
+  requeue(calls: readonly C[]): void {
     for (const call of calls) this.#bytes += call.bytes.length;
     this.#requeued = [...calls, ...this.#requeued].sort((a, b) => a.sendSequence - b.sendSequence);
   }
@@ -141,7 +141,7 @@ export class CallQueue<C extends RoutedCall> {
     const { size } = this;
     if (size === 1) return undefined;
     if (size > callsMax || this.#bytes > bytesMax) return "waiting-requests";
-    if (memory?.isShort !== true || MEMORY_FREEING_KINDS.has(call.kind)) return undefined;
+    if (memory?.isUnderPressure !== true || MEMORY_FREEING_KINDS.has(call.kind)) return undefined;
     return this.#bytes + size * UNDER_PRESSURE.callBytes > UNDER_PRESSURE.bytesMax ? "memory" : undefined;
   }
 

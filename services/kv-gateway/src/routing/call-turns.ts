@@ -8,7 +8,7 @@ import { prefixHash, staysInPrefix } from "./key-prefixes";
 /** A call's entry in the queue of its connection. */
 interface QueueEntry<C> {
   readonly arrival: number;
-  readonly line: ConnectionQueue<C>;
+  readonly connectionQueue: ConnectionQueue<C>;
   /** Unset when the call has left, so that its bytes are freed while the entry is still in the connection's queue. */
   waiting: { readonly call: C; readonly ticket: Ticket<QueueEntry<C>> } | undefined;
 }
@@ -19,7 +19,7 @@ interface ConnectionQueue<C> {
   /** The bulk connections of a client are one flow, and its other connections another. The group doesn't change while calls wait, to keep their order. */
   readonly group: "bulk" | "light";
   /** The service of the first call, else the connection. It doesn't change either, so a new service name for each call gains nothing. */
-  readonly part: string;
+  readonly service: string;
   readonly entries: Deque<QueueEntry<C>>;
   /** The writes that must not be reordered with any other call of the connection. */
   readonly barriers: Deque<QueueEntry<C>>;
@@ -41,7 +41,7 @@ export class FairCallQueue<C extends RoutedCall> {
 
   /** The client to which all waiting calls belong, if there is only one. */
   get onlyClient(): string | undefined {
-    const call = this.#queue.isOneClient ? this.#queue.next?.item.waiting?.call : undefined;
+    const call = this.#queue.hasSingleClient ? this.#queue.next?.item.waiting?.call : undefined;
     return call && flowOfSender(call)[0];
   }
 
@@ -51,8 +51,8 @@ export class FairCallQueue<C extends RoutedCall> {
     const connectionQueue = this.#getOrCreateConnection(`${client} ${connection}`, service, cost);
     // Calls without a key, such as compactions, are grouped by their kind.
     const prefix = call.key.length === 0 ? call.kind : prefixHash(call.key, 1);
-    const entry: QueueEntry<C> = { arrival: this.#arrivals++, line: connectionQueue, waiting: undefined };
-    const path = [client, connectionQueue.group, connectionQueue.part, connection, prefix, prefixHash(call.key, 2)];
+    const entry: QueueEntry<C> = { arrival: this.#arrivals++, connectionQueue, waiting: undefined };
+    const path = [client, connectionQueue.group, connectionQueue.service, connection, prefix, prefixHash(call.key, 2)];
     entry.waiting = { call, ticket: this.#queue.push(path, entry, cost) };
     connectionQueue.entries.push(entry);
     if (isBarrier(call)) connectionQueue.barriers.push(entry);
@@ -79,7 +79,7 @@ export class FairCallQueue<C extends RoutedCall> {
 
   /** Removes the newest call of the client, connection and prefix that have the largest share of the queue. */
   takeLargest(): C | undefined {
-    const entry = this.#queue.largest()?.item;
+    const entry = this.#queue.newestOfLargestFlow()?.item;
     const call = entry?.waiting?.call;
     if (entry !== undefined) this.#remove(entry);
     return call;
@@ -93,21 +93,21 @@ export class FairCallQueue<C extends RoutedCall> {
   /** Returns the next entry. If that would pass a barrier of its connection, the connection's oldest call goes instead. */
   #next(): QueueEntry<C> | undefined {
     const entry = this.#queue.next?.item;
-    const barrier = entry?.line.barriers.peek();
-    return barrier !== undefined && barrier.arrival <= entry!.arrival ? barrier.line.entries.peek() : entry;
+    const barrier = entry?.connectionQueue.barriers.peek();
+    return barrier !== undefined && barrier.arrival <= entry!.arrival ? barrier.connectionQueue.entries.peek() : entry;
   }
 
   #getOrCreateConnection(name: string, service: string, cost: number): ConnectionQueue<C> {
     let connectionQueue = this.#connections.get(name);
     if (connectionQueue !== undefined) return connectionQueue;
     const group = cost > BULK_COST ? "bulk" : "light";
-    connectionQueue = { name, group, part: service, entries: new Deque(), barriers: new Deque() };
+    connectionQueue = { name, group, service, entries: new Deque(), barriers: new Deque() };
     this.#connections.set(name, connectionQueue);
     return connectionQueue;
   }
 
   #remove(entry: QueueEntry<C>): void {
-    const { line: connectionQueue } = entry;
+    const { connectionQueue } = entry;
     this.#queue.remove(entry.waiting!.ticket);
     entry.waiting = undefined;
     for (const entries of [connectionQueue.entries, connectionQueue.barriers])

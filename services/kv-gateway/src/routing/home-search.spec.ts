@@ -3,7 +3,7 @@ import { etcdserverpb } from "@quorate/protocol";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { memberId } from "../../testing/bench";
 import { testGateway } from "../../testing/test-gateway";
-import { DEFAULT_CLIENT_URL, parseHomeMemberId, HomeSearch, type HomeSearchOptions } from "./home-search";
+import { DEFAULT_CLIENT_URL, parseHomeMemberId, HomeMemberResolver, type HomeMemberResolverOptions } from "./home-search";
 
 const OWN_URL = "http://127.0.0.1:2373";
 
@@ -14,7 +14,7 @@ function member(id: number, name: string, ...clientUrls: string[]): NodeMember {
 const LEADER = member(1, "n1", DEFAULT_CLIENT_URL);
 
 /** Only the members 1, 2 and 3 answer. */
-function build(homeMember: string, others: Partial<HomeSearchOptions> = {}) {
+function build(homeMember: string, others: Partial<HomeMemberResolverOptions> = {}) {
   const time = new VirtualTime();
   const { gateway, nodes } = testGateway(
     { clock: time, scheduler: time },
@@ -27,7 +27,7 @@ function build(homeMember: string, others: Partial<HomeSearchOptions> = {}) {
     advertiseClientUrls: [DEFAULT_CLIENT_URL],
     ...others,
   };
-  new HomeSearch(options, gateway, time, logger);
+  new HomeMemberResolver(options, gateway, time, logger);
   /** Returns the member that Status describes once the cluster has these members and its leader. */
   const describedWith = (members: NodeMember[]): number | "failed" => {
     for (const node of nodes) node.statusFields = { members: [LEADER, ...members] };

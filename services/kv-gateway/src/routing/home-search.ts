@@ -1,4 +1,4 @@
-import { everyBeat, parseHexId, type Clock, type Timer } from "@quorate/base";
+import { setAlignedInterval, parseHexId, type Clock, type Timer } from "@quorate/base";
 import type { Logger } from "@quorate/telemetry";
 import type { Subscription } from "@quorate/transport";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
@@ -6,7 +6,7 @@ import type { MemberId } from "./leader-view";
 import { NODE_TIMEOUT_MS } from "./node-queries";
 import type { Routing } from "./routing";
 
-export interface HomeSearchOptions {
+export interface HomeMemberResolverOptions {
   /** The name or id of the home member. A value such as `a1` can be both, and then the id wins. */
   readonly homeMember: string;
   readonly listenClientUrls: readonly string[];
@@ -28,7 +28,7 @@ export function parseHomeMemberId(value: string): MemberId | undefined {
  *
  * A member that is only down stays the home member, so that monitoring notices it by Status.
  */
-export class HomeSearch implements Disposable {
+export class HomeMemberResolver implements Disposable {
   readonly #timer: Timer;
   readonly #leaderChanges: Subscription;
   /** The configured name, or that of the member with the configured id. */
@@ -39,13 +39,13 @@ export class HomeSearch implements Disposable {
   #roundRobin = 0;
 
   constructor(
-    private readonly options: HomeSearchOptions,
+    private readonly options: HomeMemberResolverOptions,
     private readonly routing: Pick<Routing, "directory" | "queries" | "tracker">,
     clock: Clock,
     private readonly logger: Pick<Logger, "info" | "warn">,
   ) {
     this.#name = options.homeMember;
-    this.#timer = everyBeat(clock, CHECK_MS, () => this.#poll());
+    this.#timer = setAlignedInterval(clock, CHECK_MS, () => this.#poll());
     this.#leaderChanges = routing.tracker.onChange(() => this.#poll());
     this.#poll();
   }

@@ -1,4 +1,4 @@
-import { everyBeat, type Clock, type Instant, type Timer } from "@quorate/base";
+import { setAlignedInterval, type Clock, type Instant, type Timer } from "@quorate/base";
 import type { Subscription } from "@quorate/transport";
 import type { LeaderTracker } from "./leader-tracker";
 import { NODE_TIMEOUT_MS, type NodeQueries } from "./node-queries";
@@ -26,7 +26,7 @@ export class LeaderContact {
 
   /** Starts to poll the leader. A gateway in a member's process needn't, because it gets the notices of its own raft-node. */
   start(): void {
-    this.#timer ??= everyBeat(this.clock, POLL_INTERVAL_MS, () => this.#poll());
+    this.#timer ??= setAlignedInterval(this.clock, POLL_INTERVAL_MS, () => this.#poll());
   }
 
   close(): void {

@@ -1,7 +1,7 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
 import type { RequestResult, Transport } from "@quorate/transport";
 import { encodeMembershipChangeRequest, type MembershipChangeRequest, type Subjects } from "@quorate/wire";
-import { definite, unknownOutcome, type FailureCode, type RequestFailure } from "../call/request-failure";
+import { definiteFailure, unknownOutcome, type FailureCode, type RequestFailure } from "../call/request-failure";
 import { LeaderTarget } from "./read-targets";
 import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
@@ -24,7 +24,7 @@ export interface RequestLimits {
 
 export type RequestOutcome =
   /** The bytes are borrowed: valid until the callback returns. */
-  | { readonly kind: "ok"; readonly bytes: Uint8Array; readonly by: MemberId }
+  | { readonly kind: "ok"; readonly bytes: Uint8Array; readonly responder: MemberId }
   | { readonly kind: "failed"; readonly failure: RequestFailure };
 
 interface PendingRequest extends RequestLimits {
@@ -34,10 +34,10 @@ interface PendingRequest extends RequestLimits {
   readonly startedAt: Instant;
   readonly done: (outcome: RequestOutcome) => void;
   /** True after an attempt without a response. The request may take effect then, even if a later attempt fails. */
-  uncertain: boolean;
+  mayHaveTakenEffect: boolean;
   /** The failure that explains the last refusal. */
   lastRefusal: FailureCode | undefined;
-  pause: Timer | undefined;
+  retryTimer: Timer | undefined;
 }
 
 /**
@@ -74,16 +74,16 @@ export class LeaderRequests {
   send(change: MembershipChangeRequest, limits: RequestLimits, done: (outcome: RequestOutcome) => void): void {
     const refusalCode = this.#closed ? "stopped" : "too-many-requests";
     if (this.#closed || this.#pending.size >= REQUESTS_MAX)
-      return done({ kind: "failed", failure: definite(refusalCode) });
+      return done({ kind: "failed", failure: definiteFailure(refusalCode) });
     const request: PendingRequest = {
       ...limits,
       payload: encodeMembershipChangeRequest(change),
       repeatable: change.operation.kind === "change",
       startedAt: this.clock.now(),
       done,
-      uncertain: false,
+      mayHaveTakenEffect: false,
       lastRefusal: undefined,
-      pause: undefined,
+      retryTimer: undefined,
     };
     this.#pending.add(request);
     this.#attempt(request);
@@ -100,9 +100,9 @@ export class LeaderRequests {
     const remainingMs = request.deadline - clock.now();
     const leader = this.#target.choose();
     if (request.requiredLeader !== undefined && leader !== request.requiredLeader)
-      return this.#fail(request, definite("not-leader"));
+      return this.#fail(request, definiteFailure("not-leader"));
     if (remainingMs <= 0) {
-      return this.#fail(request, definite(request.lastRefusal ?? timeoutCause.classify(request.startedAt)));
+      return this.#fail(request, definiteFailure(request.lastRefusal ?? timeoutCause.classify(request.startedAt)));
     }
     if (leader === undefined) return this.#retryLater(request, remainingMs);
     const timeoutMs = Math.max(1, request.repeatable ? Math.min(remainingMs, ATTEMPT_TIMEOUT_MS) : remainingMs);
@@ -132,35 +132,35 @@ export class LeaderRequests {
       const { refusal } = response;
       this.#target.failed(leader, { kind: "refused", refusal });
       if (refusal.reason === "malformed")
-        return this.#fail(request, definite("internal", "the leader could not read the order"));
+        return this.#fail(request, definiteFailure("internal", "the leader could not read the order"));
       if (refusal.reason === "not-leader" && request.requiredLeader !== undefined)
-        return this.#fail(request, definite("not-leader"));
+        return this.#fail(request, definiteFailure("not-leader"));
       if (refusal.reason === "configuration-pending") request.lastRefusal = "membership-unsettled";
       return this.#retryLater(request);
     }
     const [result] = response.results;
-    if (!result!.ok) return this.#fail(request, definite(result!.failure.code, result!.failure.detail));
+    if (!result!.ok) return this.#fail(request, definiteFailure(result!.failure.code, result!.failure.detail));
     this.#pending.delete(request);
-    request.done({ kind: "ok", bytes: result!.bytes, by: leader });
+    request.done({ kind: "ok", bytes: result!.bytes, responder: leader });
   }
 
   #onNoResponse(request: PendingRequest): void {
-    request.uncertain = true;
+    request.mayHaveTakenEffect = true;
     if (request.repeatable) this.#retryLater(request);
     else this.#fail(request, unknownOutcome(this.timeoutCause.classify(request.startedAt)));
   }
 
   #retryLater(request: PendingRequest, remainingMs = Infinity): void {
     const waitMs = Math.min(RETRY_DELAY_MS, remainingMs);
-    request.pause = this.clock.setTimer(waitMs, () => this.#attempt(request));
+    request.retryTimer = this.clock.setTimer(waitMs, () => this.#attempt(request));
   }
 
   #fail(request: PendingRequest, failure: RequestFailure): void {
     this.#pending.delete(request);
-    request.pause?.cancel();
+    request.retryTimer?.cancel();
     request.done({
       kind: "failed",
-      failure: request.uncertain ? { ...failure, unknownOutcome: true } : failure,
+      failure: request.mayHaveTakenEffect ? { ...failure, unknownOutcome: true } : failure,
     });
   }
 }

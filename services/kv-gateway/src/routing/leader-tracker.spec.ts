@@ -1,15 +1,15 @@
 import { encodeLeaderNotice, leaderLostAfterMs, type LeaderNotice } from "@quorate/wire";
-import { Bench, memberId } from "../../testing/bench";
+import { RoutingHarness, memberId } from "../../testing/bench";
 import type { ScriptedNode } from "../../testing/scripted-node";
 import { LeaderTracker } from "./leader-tracker";
 
-function threeNodes(bench: Bench): [ScriptedNode, ScriptedNode, ScriptedNode] {
+function threeNodes(bench: RoutingHarness): [ScriptedNode, ScriptedNode, ScriptedNode] {
   return bench.nodes(3) as [ScriptedNode, ScriptedNode, ScriptedNode];
 }
 
 describe("LeaderTracker", () => {
   it("requests the leader at the start", () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     const [first] = threeNodes(bench);
     first.term = 5 as typeof first.term;
     first.leader = memberId(2);
@@ -20,7 +20,7 @@ describe("LeaderTracker", () => {
   });
 
   it("repeats the request until there is a leader", () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     const [first] = threeNodes(bench);
     bench.time.advance(1000);
     expect(bench.tracker.leader).toBeUndefined();
@@ -36,7 +36,7 @@ describe("LeaderTracker", () => {
   ])(
     "reports the loss of the leader once, as late as %s says, and not after a failover",
     (_, toldMs, afterMs) => {
-      const { tracker, time, transport, subjects } = new Bench();
+      const { tracker, time, transport, subjects } = new RoutingHarness();
       const tell = (term: number, leader: LeaderNotice["leader"]): void => {
         const notice = { sender: memberId(1), term, leader, member: undefined, leaderLostAfterMs: toldMs };
         transport.publish(subjects.leader, encodeLeaderNotice(notice as LeaderNotice));
@@ -58,7 +58,7 @@ describe("LeaderTracker", () => {
   );
 
   it("follows the highest term and ignores late notices of lower ones", () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     const [first, second, third] = threeNodes(bench);
     first.leads(5);
     second.leads(7);
@@ -68,18 +68,18 @@ describe("LeaderTracker", () => {
   });
 
   it("knows no leader once a node has seen a later term without one", () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     const [first, second] = threeNodes(bench);
     first.leads(5);
     bench.settle();
     second.follows(undefined, 6);
     bench.settle();
     expect(bench.tracker.leader).toBeUndefined();
-    expect(bench.tracker.newest).toMatchObject({ member: 1n, term: 5 });
+    expect(bench.tracker.lastKnownLeader).toMatchObject({ member: 1n, term: 5 });
   });
 
   it("accepts an earlier term of a restarted member whose disk never held the later one", () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     const [first] = threeNodes(bench);
     first.follows(undefined, 7);
     bench.settle();
@@ -89,7 +89,7 @@ describe("LeaderTracker", () => {
   });
 
   it("finds the leader of disks that went back in time, although a node with a later term is gone", async () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     const [first, second, third] = threeNodes(bench);
     first.leads(9);
     for (const follower of [second, third]) follower.follows(memberId(1), 9);
@@ -102,7 +102,7 @@ describe("LeaderTracker", () => {
   });
 
   it("drops a leader that stepped down, but not one that a follower can't reach", () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     const [first, second] = threeNodes(bench);
     first.leads(5);
     second.follows(memberId(1), 5);
@@ -120,7 +120,7 @@ describe("LeaderTracker", () => {
   });
 
   it("drops a killed leader when the last follower has lost it, though nobody writes", async () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     const [first, second, third] = threeNodes(bench);
     first.leads(5);
     for (const follower of [second, third]) follower.follows(memberId(1), 5);
@@ -128,23 +128,23 @@ describe("LeaderTracker", () => {
     for (const killed of [first, third]) await killed.disconnect();
     second.follows(undefined, 5);
     bench.time.advance(1100);
-    expect(bench.tracker.isLeaderless).toBe(true);
+    expect(bench.tracker.isLeaderMissing).toBe(true);
   });
 
   it("drops a doubted leader until a node names it again, and keeps the time of its election", () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     const [first] = threeNodes(bench);
     first.leads(5);
     bench.time.advance(50);
     const known = bench.tracker.leader!;
-    bench.tracker.doubt(known);
+    bench.tracker.suspect(known);
     expect(bench.tracker.leader).toBeUndefined();
     bench.time.advance(50);
     expect(bench.tracker.leader).toEqual(known);
   });
 
   it("notifies listeners only of changes", () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     const [first, second] = threeNodes(bench);
     let changes = 0;
     bench.tracker.onChange(() => (changes += 1));
@@ -158,7 +158,7 @@ describe("LeaderTracker", () => {
   });
 
   it("requests the leader again after a lost connection", () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     const [first, second] = threeNodes(bench);
     first.leads(5);
     bench.settle();
@@ -172,7 +172,7 @@ describe("LeaderTracker", () => {
   });
 
   it("ignores an invalid notice", () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     const [first] = threeNodes(bench);
     bench.connect("stranger").publish(bench.subjects.leader, new Uint8Array([0xff, 0xff]));
     first.leads(5);

@@ -5,7 +5,7 @@ import {
   decodeLeaderNotice,
   leaderLostAfterMs,
   type LeaderNotice,
-  type Room,
+  type StoreCapacity,
   type Subjects,
 } from "@quorate/wire";
 import { LeaderView, type LeaderTerm, type LeaderReport, type MemberId } from "./leader-view";
@@ -16,7 +16,7 @@ export interface KnownLeader extends LeaderTerm {
 }
 
 /** The space in the store, as the leader has last reported it. */
-export interface KnownRoom extends Room {
+export interface ReportedSpace extends StoreCapacity {
   /** The time at which the leader reported it. */
   readonly since: Instant;
 }
@@ -41,7 +41,7 @@ export class LeaderTracker {
   readonly #startedAt: Instant;
   #leader: KnownLeader | undefined;
   #lastKnownLeader: KnownLeader | undefined;
-  #storeSpace: KnownRoom | undefined;
+  #storeSpace: ReportedSpace | undefined;
   #fullOfLeasesUntil = -Infinity;
   #checkedLowerTermAt = -Infinity;
   #pollTimer: Timer | undefined;
@@ -77,18 +77,18 @@ export class LeaderTracker {
   }
 
   /** Whether callers that require a leader are refused now. After a start they wait for the first election instead, because etcd opens its port only after it, and its clients give up a watch that is refused. */
-  get isLeaderless(): boolean {
+  get isLeaderMissing(): boolean {
     if (this.#leader !== undefined) return false;
     return this.#lastKnownLeader !== undefined || this.clock.now() - this.#startedAt >= this.firstElectionMs;
   }
 
   /** The last known leader, even if it doesn't lead any more. */
-  get newest(): KnownLeader | undefined {
+  get lastKnownLeader(): KnownLeader | undefined {
     return this.#lastKnownLeader;
   }
 
   /** The free space in the store, if the last leader compacts in the mode "space". */
-  get room(): KnownRoom | undefined {
+  get storeSpace(): ReportedSpace | undefined {
     return this.#storeSpace;
   }
 
@@ -126,8 +126,8 @@ export class LeaderTracker {
   }
 
   /** Called when the leader doesn't respond. Ignores it until a node names it again. Polls the nodes if no other leader is known. */
-  doubt(leader: LeaderTerm): void {
-    if (this.#view.doubt(leader)) this.#changed();
+  suspect(leader: LeaderTerm): void {
+    if (this.#view.suspect(leader)) this.#changed();
   }
 
   close(): void {
@@ -156,7 +156,7 @@ export class LeaderTracker {
   /** Suspects the leader unless a node names it again soon. A killed leader sends no last notice, and without a quorum no later term begins, so only the lack of a response shows that it is gone. */
   #confirm(leader: LeaderTerm): void {
     this.#confirmTimer?.cancel();
-    this.#confirmTimer = this.clock.setTimer(CONFIRM_MS, () => this.doubt(leader));
+    this.#confirmTimer = this.clock.setTimer(CONFIRM_MS, () => this.suspect(leader));
     this.#requestNotices();
   }
 
@@ -200,7 +200,7 @@ export class LeaderTracker {
     this.#pollTimer?.cancel();
     this.#pollTimer = this.clock.setTimer(this.pollIntervalMs, () => {
       if (this.#leader !== undefined) return;
-      if (this.#view.age()) this.#changed();
+      if (this.#view.expireReports()) this.#changed();
       else this.#requestNotices();
     });
   }

@@ -1,4 +1,4 @@
-import { isLateNotice, type LeaderNotice } from "@quorate/wire";
+import { isStaleNotice, type LeaderNotice } from "@quorate/wire";
 
 export type MemberId = LeaderNotice["sender"];
 export type Term = LeaderNotice["term"];
@@ -42,14 +42,14 @@ export class LeaderView {
 
   /** Adds a node's report. Returns whether the leader or its term changed. */
   learn(report: LeaderReport): boolean {
-    if (isLateNotice(report, this.#reports.get(report.sender))) return false;
+    if (isStaleNotice(report, this.#reports.get(report.sender))) return false;
     const { sender, term, leader } = report;
     this.#reports.set(sender, { sender, term, leader, unanswered: 0 });
     return this.#update();
   }
 
   /** Drops the reports that name an unresponsive leader. Only a new notice can name it again. */
-  doubt(suspect: LeaderTerm): boolean {
+  suspect(suspect: LeaderTerm): boolean {
     for (const report of [...this.#reports.values()]) {
       if (report.leader === suspect.member && report.term <= suspect.term) {
         this.#reports.set(report.sender, { ...report, leader: undefined });
@@ -59,7 +59,7 @@ export class LeaderView {
   }
 
   /** Counts a request for notices, and drops the reports that are not renewed. After disks were rolled back, the term of a node that is gone may be above every term that the cluster reaches. */
-  age(): boolean {
+  expireReports(): boolean {
     for (const [sender, belief] of this.#reports) {
       belief.unanswered += 1;
       if (belief.unanswered > UNANSWERED_MAX)

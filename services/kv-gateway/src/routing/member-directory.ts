@@ -1,4 +1,4 @@
-import { type Clock, type Timer, onBeat } from "@quorate/base";
+import { type Clock, type Timer, setAlignedTimer } from "@quorate/base";
 import type { ByRole } from "@quorate/quorum";
 import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
@@ -76,7 +76,7 @@ export class MemberDirectory {
     const candidates = this.knownMembers;
     const target = candidates[this.#roundRobin % Math.max(1, candidates.length)] ?? this.homeMember;
     this.#roundRobin += 1;
-    this.#timer = onBeat(this.clock, hasList ? REFRESH_MS : INITIAL_REFRESH_MS, () => this.#refresh());
+    this.#timer = setAlignedTimer(this.clock, hasList ? REFRESH_MS : INITIAL_REFRESH_MS, () => this.#refresh());
     if (target === undefined) return;
     this.queries.status(target, NODE_TIMEOUT_MS, (status) => {
       if (this.#closed || status === undefined || status.members.length === 0) return;

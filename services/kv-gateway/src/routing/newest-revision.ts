@@ -14,7 +14,7 @@ export class NewestRevision implements SeenRevision {
   }
 
   /** The newest revision that was sent to a client. It leaves out what the gateway has read for itself, perhaps at another member, which must not hide the lag of its own member. */
-  get toldRevision(): Revision {
+  get clientVisibleRevision(): Revision {
     return this.#clientVisibleRevision;
   }
 

@@ -9,9 +9,9 @@ import {
   decodeExpiredLeases,
   decodeStatusWithMetrics,
   decodeStatusWithTimeline,
-  encodeNodeQuestion,
+  encodeNodeQuery,
   encodeMembershipChangeRequest,
-  NODE_QUESTIONS,
+  NODE_QUERIES,
   NODE_STATUSES,
   type ExpiredLeaseList,
   type NodeResponse,
@@ -20,7 +20,7 @@ import {
   type RawMaintenanceQuery,
   type ReadRequest,
   type Subjects,
-  type NodeQuestion,
+  type NodeQuery,
   type StatusWithMetrics,
   type StatusWithReports,
   type StatusWithTimeline,
@@ -31,7 +31,7 @@ import type { MemberId } from "./leader-view";
 /** How long one node may take to respond to a request that is not batched, before another one is tried. */
 export const NODE_TIMEOUT_MS = 1000;
 
-const STATUS_QUERY = NODE_QUESTIONS.pack({ kind: "status" });
+const STATUS_QUERY = NODE_QUERIES.pack({ kind: "status" });
 
 /** Sends single requests to one node. */
 export class NodeQueries {
@@ -92,12 +92,12 @@ export class NodeQueries {
    * Waits until the node has applied everything that the cluster acknowledged before this call. This is a linearizable read
    * without keys.
    */
-  confirm(member: MemberId, timeoutMs: number, done: (confirmed: boolean) => void): void {
+  readBarrier(member: MemberId, timeoutMs: number, done: (confirmed: boolean) => void): void {
     this.#sendEmptyRead(member, { serializable: false }, timeoutMs, done);
   }
 
   /** Waits until the node has applied `revision`, which another node has applied. It needs a quorum only if it hasn't yet. */
-  reach(member: MemberId, revision: number, timeoutMs: number, done: (hasReached: boolean) => void): void {
+  waitForRevision(member: MemberId, revision: number, timeoutMs: number, done: (hasReached: boolean) => void): void {
     this.#sendEmptyRead(member, { serializable: true, minRevision: revision }, timeoutMs, done);
   }
 
@@ -162,12 +162,12 @@ export class NodeQueries {
 
   #query<Decoded>(
     member: MemberId,
-    query: NodeQuestion,
+    query: NodeQuery,
     decode: (bytes: Uint8Array) => Decoded | undefined,
     timeoutMs: number,
     done: (response: Decoded | undefined) => void,
   ): void {
-    this.#request(member, "status", encodeNodeQuestion(query), timeoutMs, (payload) =>
+    this.#request(member, "status", encodeNodeQuery(query), timeoutMs, (payload) =>
       done(payload && tryDecode(decode, payload)),
     );
   }

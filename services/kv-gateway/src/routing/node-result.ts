@@ -1,6 +1,6 @@
 import { tryDecode } from "@quorate/protocol";
-import { decodeNodeResponse, mayFollowEffect, type NodeResponse, type Result } from "@quorate/wire";
-import { definite } from "../call/request-failure";
+import { decodeNodeResponse, mayHaveTakenEffect, type NodeResponse, type Result } from "@quorate/wire";
+import { definiteFailure } from "../call/request-failure";
 import { PartFetcher, type PartFetcherOptions } from "../call/answer-parts";
 import type { RoutedCall } from "../call/routed-call";
 import type { BatchDependencies } from "./batch-sender";
@@ -39,9 +39,9 @@ export function settleFromResult(
     const { code, detail, quota } = result.failure;
     // `lostFailure` has an unknown outcome only for a write, so a failed read stays definite.
     call.fail({
-      ...definite(code, detail),
+      ...definiteFailure(code, detail),
       ...(quota && { quota }),
-      unknownOutcome: mayFollowEffect(result.failure) && source.lost.unknownOutcome,
+      unknownOutcome: mayHaveTakenEffect(result.failure) && source.lostFailure.unknownOutcome,
     });
   }
 }

@@ -2,9 +2,9 @@ import { decodeUtf8 } from "@quorate/base";
 import { etcdserverpb } from "@quorate/protocol";
 import { NewestRevision } from "./newest-revision";
 import { batchCostHeaders } from "@quorate/wire";
-import { Bench, memberId } from "../../testing/bench";
+import { RoutingHarness, memberId } from "../../testing/bench";
 import { acceptAll, refuse, responseAt, type ScriptedNode } from "../../testing/scripted-node";
-import { definite } from "../call/request-failure";
+import { definiteFailure } from "../call/request-failure";
 import { Proposer, type ProposerOptions } from "./proposer";
 
 const OPTIONS: ProposerOptions = {
@@ -17,13 +17,13 @@ const OPTIONS: ProposerOptions = {
 
 /** A proposer and three nodes, the first of which leads term 5. */
 function start(options: Partial<ProposerOptions> = {}): {
-  bench: Bench;
+  bench: RoutingHarness;
   proposer: Proposer;
   nodes: ScriptedNode[];
   leader: ScriptedNode;
   other: ScriptedNode;
 } {
-  const bench = new Bench();
+  const bench = new RoutingHarness();
   const nodes = bench.nodes(3);
   const [leader, other, third] = nodes as [ScriptedNode, ScriptedNode, ScriptedNode];
   const proposer = new Proposer(
@@ -33,7 +33,7 @@ function start(options: Partial<ProposerOptions> = {}): {
       clock: bench.time,
       scheduler: bench.time,
       answerAs: () => memberId(3),
-      newest: new NewestRevision(),
+      newestSeen: new NewestRevision(),
     },
   );
   leader.leads(5);
@@ -43,7 +43,7 @@ function start(options: Partial<ProposerOptions> = {}): {
   return { bench, proposer, nodes, leader, other };
 }
 
-function pick(bench: Bench): Pick<Bench, "transport" | "subjects" | "tracker" | "timeoutCause"> {
+function pick(bench: RoutingHarness): Pick<RoutingHarness, "transport" | "subjects" | "tracker" | "timeoutCause"> {
   const { transport, subjects, tracker, timeoutCause } = bench;
   return { transport, subjects, tracker, timeoutCause };
 }
@@ -319,14 +319,14 @@ describe("Proposer", () => {
   });
 
   it("reports a timeout without effect for a call that was never sent", () => {
-    const bench = new Bench();
+    const bench = new RoutingHarness();
     bench.nodes(3);
     const proposer = new Proposer(OPTIONS, {
       ...pick(bench),
       clock: bench.time,
       scheduler: bench.time,
       answerAs: () => undefined,
-      newest: new NewestRevision(),
+      newestSeen: new NewestRevision(),
     });
     const [soon, late] = [bench.put("a", 300), bench.put("b", 5000)];
     proposer.tell(late.call);
@@ -458,9 +458,9 @@ describe("writes whose cost only their responses tell", () => {
     const send = (count: number) => {
       const puts = Array.from({ length: count }, () => bench.putFrom("host:1", "k", ""));
       const lastCheck = () =>
-        leader.proposals.length === 2 && count === 3 ? definite("quota-exceeded") : undefined;
+        leader.proposals.length === 2 && count === 3 ? definiteFailure("quota-exceeded") : undefined;
       for (const { call } of puts)
-        proposer.tell(Object.assign(call, { assumedCostUnlessCheap: 2 ** 21, lastCheck }));
+        proposer.tell(Object.assign(call, { assumedCostUnlessCheap: 2 ** 21, checkBeforeSend: lastCheck }));
       bench.settle();
       return puts.at(-1)!.seen;
     };

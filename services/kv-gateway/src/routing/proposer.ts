@@ -20,7 +20,7 @@
  * moment for those that will probably be refused. And a call is not sent again after a later write of its connection to the same key that
  * may have taken effect. Such a call fails instead.
  *
- * A write of the client library is valid for one leader only. It goes back to its client, which may have given it up: see `WriteStamp`.
+ * A write of the client library is valid for one leader only. It goes back to its client, which may have given it up: see `WriteSequence`.
  */
 import {
   assertNever,
@@ -43,7 +43,7 @@ import {
   type StaleCommands,
   type StampedCommands,
 } from "@quorate/wire";
-import { definite, staleWrite, unknownOutcome, type RequestFailure } from "../call/request-failure";
+import { definiteFailure, staleWrite, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import type { WriteCall } from "../call/routed-call";
 import type { CallQueueOptions } from "./call-queue";
 import type { LeaderTracker } from "./leader-tracker";
@@ -52,7 +52,7 @@ import { decodeBatchResults, settleFromResult } from "./node-result";
 import type { TimeoutCause } from "./timeout-cause";
 import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sender";
 import { markUnsafeToResend } from "./write-order";
-import { WriteStamps } from "./write-stamps";
+import { WriteFencing } from "./write-stamps";
 
 /** The message for a proposal that the leader refuses as "malformed". It also does so for a command that its cluster version lacks. */
 const UNREADABLE_PROPOSAL =
@@ -98,7 +98,7 @@ const LOST_BATCH_MS = 1000;
 /** The queue of writes, and the batches of them that are in flight. */
 export class Proposer extends BatchSender<WriteCall, Batch> {
   readonly #backOff: BackOff;
-  readonly #stamps = new WriteStamps();
+  readonly #stamps = new WriteFencing();
 
   readonly #retryTimer: DeadlineTimer;
   readonly #deposedTimer: DeadlineTimer;
@@ -160,9 +160,9 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     super.close();
   }
 
-  protected lateFailure(call: WriteCall, isInFlight: boolean): RequestFailure {
+  protected deadlineFailure(call: WriteCall, isInFlight: boolean): RequestFailure {
     const code = this.dependencies.timeoutCause.classify(call.startedAt);
-    return isInFlight ? unknownOutcome(code) : definite(code);
+    return isInFlight ? unknownOutcome(code) : definiteFailure(code);
   }
 
   protected sendBatches(): void {
@@ -171,13 +171,13 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     const now = this.dependencies.clock.now();
     for (const batch of this.inFlight) {
       const since = batch.suspectedAt ?? (isSameLeader(batch.leader, leader) ? -Infinity : batch.sentAt);
-      if (since + REFUSAL_WAIT_MS_MAX > now) return this.#refusalTimer.setBy(since + REFUSAL_WAIT_MS_MAX);
+      if (since + REFUSAL_WAIT_MS_MAX > now) return this.#refusalTimer.fireBy(since + REFUSAL_WAIT_MS_MAX);
     }
     // `#refusedBy` can change in the loop, because a transport may report "not sent" before `request` returns.
     while (!isSameLeader(leader, this.#refusedBy) && this.queue.size > 0) {
       const probeAt = this.#lastSentAt + LOST_BATCH_MS;
       const isFull = this.#countInFlightTo(leader, now) >= this.options.batchesInFlightMax;
-      if (isFull && now < probeAt) return this.#probeTimer.setBy(probeAt, 1);
+      if (isFull && now < probeAt) return this.#probeTimer.fireBy(probeAt, 1);
       const taken = this.queue.takeBatch(undefined, this.#batchCostMax);
       if (taken.length === 0) return;
       // Calls that were sent before come first in a batch.
@@ -191,8 +191,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   #checkBeforeSend(call: WriteCall, epoch: string): boolean {
     let refusal: RequestFailure | undefined;
     if (call.stamp !== undefined && call.stamp.epoch !== epoch) refusal = staleWrite(epoch);
-    else refusal = call.isOvertaken ? definite("leader-changed") : call.lastCheck?.();
-    call.lastCheck = undefined;
+    else refusal = call.laterWriteMayHaveApplied ? definiteFailure("leader-changed") : call.checkBeforeSend?.();
+    call.checkBeforeSend = undefined;
     call.sendSequence ||= ++this.#lastSendSequence;
     if (refusal !== undefined) call.fail(refusal);
     return refusal === undefined;
@@ -200,7 +200,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
 
   /** Called when a batch has or may have taken effect. Marks the earlier calls without a response that must not be sent again after it. */
   #markEarlierWrites({ calls }: Batch): void {
-    const { returned: requeued } = this.queue;
+    const { requeued } = this.queue;
     if (requeued.length > 0) markUnsafeToResend(requeued, calls);
     for (const other of this.inFlight)
       if (other.calls[0]!.sendSequence < calls.at(-1)!.sendSequence) markUnsafeToResend(other.calls, calls);
@@ -244,7 +244,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       }
       case "no-responders":
         this.#requeue(batch);
-        this.dependencies.tracker.doubt(batch.leader);
+        this.dependencies.tracker.suspect(batch.leader);
         break;
       case "not-sent":
         this.#requeue(batch);
@@ -261,7 +261,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   /** Fails the calls that the leader has left out as stale, and returns the batch of the others. */
   #refuseStale(batch: Batch, stale: StaleCommands): Batch {
     const { term } = batch.leader;
-    this.#stamps.learn(term, stale.generation);
+    this.#stamps.setEpoch(term, stale.generation);
     const failure = staleWrite(this.#stamps.epochOfTerm(term));
     const isStale = stalePositionFilter(batch.stamps!, stale);
     for (const [index, call] of batch.calls.entries()) if (isStale(index)) call.fail(failure);
@@ -277,13 +277,13 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#backOff.reset();
     this.#lastCompletedSentAt = Math.max(this.#lastCompletedSentAt, batch.sentAt);
     this.#markEarlierWrites(batch);
-    this.learn(batch, response.results);
-    this.dependencies.newest.recordBatch(response.results);
+    this.recordCosts(batch, response.results);
+    this.dependencies.newestSeen.recordBatch(response.results);
     // If the rest of a large response is lost, the write took effect, but the caller can't know that.
-    const source = { member: batch.leader.member, lost: unknownOutcome("timeout-connection-lost") };
+    const source = { member: batch.leader.member, lostFailure: unknownOutcome("timeout-connection-lost") };
     response.results.forEach((result, index) => {
       const call = batch.calls[index]!;
-      if (call.kind === "compact" && result.ok) this.dependencies.newest.recordCompaction(call.bytes);
+      if (call.kind === "compact" && result.ok) this.dependencies.newestSeen.recordCompaction(call.bytes);
       settleFromResult(call, result, source, this.dependencies);
     });
   }
@@ -295,7 +295,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     }
     if (refusal.reason === "malformed") {
       for (const call of batch.calls) {
-        this.fail(call, definite("internal", UNREADABLE_PROPOSAL));
+        this.fail(call, definiteFailure("internal", UNREADABLE_PROPOSAL));
       }
       return;
     }
@@ -303,7 +303,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     if (refusal.reason === "restarted") {
       this.#restartedLeader = batch.leader;
       this.#failUnknown(batch, undefined);
-      this.dependencies.tracker.doubt(batch.leader);
+      this.dependencies.tracker.suspect(batch.leader);
     } else this.#requeue(batch);
     if (term > 0) this.dependencies.tracker.learn({ sender: batch.leader.member, term, leader });
   }
@@ -314,13 +314,13 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     const now = clock.now();
     const waiting = batch.calls.filter((call) => !call.settled);
     const unexpired = waiting.filter((call) => call.deadline > now);
-    for (const call of waiting) if (call.deadline <= now) this.fail(call, this.lateFailure(call, false));
+    for (const call of waiting) if (call.deadline <= now) this.fail(call, this.deadlineFailure(call, false));
     for (const call of unexpired) call.attempt = undefined;
-    this.queue.putBack(unexpired);
+    this.queue.requeue(unexpired);
     for (const other of this.inFlight) other.suspectedAt ??= now;
     if (!isSameLeader(batch.leader, this.#refusedBy)) this.#retryTimer.cancel();
     this.#refusedBy = batch.leader;
-    this.#retryTimer.setBy(now + this.#backOff.next());
+    this.#retryTimer.fireBy(now + this.#backOff.next());
   }
 
   #tryAgain(): void {
@@ -340,7 +340,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       this.#backOff.reset();
     }
     const deposedBatches = this.#inFlightBefore(leader.term);
-    if (deposedBatches.length > 0) this.#deposedTimer.setBy(clock.now() + this.options.deposedGraceMs);
+    if (deposedBatches.length > 0) this.#deposedTimer.fireBy(clock.now() + this.options.deposedGraceMs);
     for (const member of new Set(deposedBatches.map((batch) => batch.leader.member))) this.#giveUpIfGone(member);
     this.scheduleSend();
   }
@@ -365,7 +365,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
    * @param member Only the batches of this member. Default: all.
    */
   #giveUpDeposed(member?: MemberId): void {
-    const { newest: lastKnownLeader } = this.dependencies.tracker;
+    const { lastKnownLeader } = this.dependencies.tracker;
     if (lastKnownLeader === undefined) return;
     for (const batch of this.#inFlightBefore(lastKnownLeader.term)) {
       if (member !== undefined && batch.leader.member !== member) continue;

@@ -2,7 +2,7 @@ import type { Clock, Instant } from "@quorate/base";
 import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
 import type { MemberDirectory } from "./member-directory";
-import type { Targets, MemberFailure } from "./reader";
+import type { TargetSelector, MemberFailure } from "./reader";
 import type { UnresponsiveMembers } from "./silent-members";
 
 /**
@@ -17,7 +17,7 @@ export type ReadPreference = "auto" | "spread" | "leader" | "home";
 export interface ReadTargetsOptions {
   readonly preference: ReadPreference;
   /** The preference that applies instead of `preference` while the gateway has a home member. */
-  readonly withHome?: ReadPreference;
+  readonly preferenceWithHome?: ReadPreference;
   /** True while the leader is at another site than the home member. */
   readonly isLeaderFar?: (() => boolean) | undefined;
   /** Whether learners may be chosen. They can't serve linearizable reads. */
@@ -30,7 +30,7 @@ export interface ReadTargetsOptions {
 const CATCH_UP_MS = 30_000;
 
 /** Chooses the member for a read. Every choice is correct, but some are faster. */
-export class ReadTargets implements Targets {
+export class ReadTargets implements TargetSelector {
   readonly #avoidedUntil = new Map<MemberId, Instant>();
   #roundRobin = 0;
   #homeFailedAt = -Infinity;
@@ -81,7 +81,7 @@ export class ReadTargets implements Targets {
   #preferred(candidates: readonly MemberId[], isOnlyBatch: boolean): MemberId | undefined {
     const { homeMember } = this.directory;
     const preference =
-      (homeMember === undefined ? undefined : this.options.withHome) ?? this.options.preference;
+      (homeMember === undefined ? undefined : this.options.preferenceWithHome) ?? this.options.preference;
     if (preference === "spread") return undefined;
     const toLeader =
       preference === "leader" || (preference === "auto" && isOnlyBatch && !this.#isHomeBetter(candidates));
@@ -113,7 +113,7 @@ function preferring(
 }
 
 /** Chooses the leader, for requests that no other member can answer. */
-export class LeaderTarget implements Targets {
+export class LeaderTarget implements TargetSelector {
   constructor(private readonly tracker: LeaderTracker) {}
 
   choose(): MemberId | undefined {
@@ -125,7 +125,7 @@ export class LeaderTarget implements Targets {
     if (failure.kind === "refused") {
       const { term, leader: named } = failure.refusal;
       if (term > 0) this.tracker.learn({ sender: member, term, leader: named });
-    } else if (failure.kind === "absent" && leader?.member === member) this.tracker.doubt(leader);
+    } else if (failure.kind === "absent" && leader?.member === member) this.tracker.suspect(leader);
   }
 
   succeeded(): void {

@@ -1,13 +1,13 @@
 import { NodeQueries } from "./node-queries";
 import { UnresponsiveMembers } from "./silent-members";
 import { NewestRevision } from "./newest-revision";
-import { Bench, memberId } from "../../testing/bench";
+import { RoutingHarness, memberId } from "../../testing/bench";
 import { refuse, responseAt, ScriptedNode } from "../../testing/scripted-node";
 import { ReadTargets, type ReadTargetsOptions } from "./read-targets";
 import { LINEARIZABLE_READ, Reader, SERIALIZABLE_READ, type ReaderOptions } from "./reader";
 
 const OPTIONS: ReaderOptions = {
-  question: LINEARIZABLE_READ,
+  requestType: LINEARIZABLE_READ,
   batchesInFlightMax: 4,
   queue: { callsMax: 100, bytesMax: 1 << 20, batchCallsMax: 10, batchBytesMax: 1 << 20 },
   attemptMs: 500,
@@ -17,10 +17,10 @@ const OPTIONS: ReaderOptions = {
 
 function start(
   options: Partial<ReaderOptions> = {},
-  targets: Partial<ReadTargetsOptions & Pick<Bench["directory"], "homeMember">> = {},
-): { bench: Bench; reader: Reader; nodes: ScriptedNode[]; newest: NewestRevision } {
+  targets: Partial<ReadTargetsOptions & Pick<RoutingHarness["directory"], "homeMember">> = {},
+): { bench: RoutingHarness; reader: Reader; nodes: ScriptedNode[]; newest: NewestRevision } {
   const newest = new NewestRevision();
-  const bench = new Bench();
+  const bench = new RoutingHarness();
   const nodes = bench.nodes(3);
   const { transport, subjects, time, directory, tracker } = bench;
   directory.homeMember = targets.homeMember;
@@ -32,7 +32,7 @@ function start(
       clock: time,
       scheduler: time,
       answerAs: () => memberId(3),
-      newest,
+      newestSeen: newest,
       targets: new ReadTargets(
         { preference: "spread", learners: false, avoidMs: 1000, ...targets },
         directory,
@@ -139,13 +139,13 @@ describe("Reader", () => {
 
   it("takes the revision of a response for told only if a client gets it", () => {
     const { bench, reader, newest } = start();
-    const unseen = () => Object.assign(bench.range("a").call, { isUnseen: true });
+    const unseen = () => Object.assign(bench.range("a").call, { isRevisionHidden: true });
     reader.tell(unseen());
     bench.settle();
-    expect([newest.revision, newest.toldRevision]).toEqual([2, 0]);
+    expect([newest.revision, newest.clientVisibleRevision]).toEqual([2, 0]);
     for (const call of [unseen(), bench.range("b").call]) reader.tell(call);
     bench.settle();
-    expect(newest.toldRevision).toBeGreaterThan(0);
+    expect(newest.clientVisibleRevision).toBeGreaterThan(0);
   });
 
   it("spreads batches over the members", () => {
@@ -195,7 +195,7 @@ describe("Reader", () => {
 
   it("sends serializable reads to the home member, and to another one if that is gone", () => {
     const { bench, reader, nodes } = start(
-      { question: SERIALIZABLE_READ },
+      { requestType: SERIALIZABLE_READ },
       { preference: "home", homeMember: memberId(2) },
     );
     reader.tell(bench.range("a").call);

@@ -1,4 +1,4 @@
-import { keepMemory, type Timer, BackOff, type BackOffOptions } from "@quorate/base";
+import { preventRecycling, type Timer, BackOff, type BackOffOptions } from "@quorate/base";
 import type { RequestResult } from "@quorate/transport";
 import {
   encodeLeaseRequest,
@@ -10,7 +10,7 @@ import {
   type Refusal,
   type Result,
 } from "@quorate/wire";
-import { definite, type RequestFailure } from "../call/request-failure";
+import { definiteFailure, type RequestFailure } from "../call/request-failure";
 import type { LeaseQueryCall, RoutedCall, ReadCall } from "../call/routed-call";
 import type { CallQueueOptions } from "./call-queue";
 import type { MemberId } from "./leader-view";
@@ -30,7 +30,7 @@ function encodeRead(
   serializable: boolean,
   length?: ReadRequest["length"],
 ): Uint8Array {
-  const takesLarge = reads.length === 1 && reads[0]!.takesLarge;
+  const takesLarge = reads.length === 1 && reads[0]!.prefersLarge;
   const inParts = reads.length === 1 && reads[0]!.inParts;
   let minRevision = 0;
   if (serializable) for (const read of reads) minRevision = Math.max(minRevision, read.minRevision);
@@ -68,7 +68,7 @@ export type MemberFailure =
   { readonly kind: "refused"; readonly refusal: Refusal } | { readonly kind: "absent" | "silent" };
 
 /** Chooses the members for requests. */
-export interface Targets {
+export interface TargetSelector {
   /**
    * Chooses the member for the next attempt, or returns `undefined` if none is known.
    *
@@ -81,7 +81,7 @@ export interface Targets {
 }
 
 export interface ReaderOptions<C extends RoutedCall = ReadCall> {
-  readonly question: NodeRequestType<C>;
+  readonly requestType: NodeRequestType<C>;
   /** Batches that may wait for a response or for the next attempt. */
   readonly batchesInFlightMax: number;
   readonly queue: CallQueueOptions;
@@ -93,7 +93,7 @@ export interface ReaderOptions<C extends RoutedCall = ReadCall> {
 }
 
 export interface ReaderDependencies extends BatchDependencies {
-  readonly targets: Targets;
+  readonly targets: TargetSelector;
 }
 
 interface Batch<C extends RoutedCall> {
@@ -106,7 +106,7 @@ interface Batch<C extends RoutedCall> {
   attemptMs: number;
   /** Counts the attempts. */
   attempts: number;
-  waiting: Timer | undefined;
+  retryTimer: Timer | undefined;
 }
 
 /**
@@ -126,22 +126,22 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
   }
 
   override close(): void {
-    for (const { waiting: retryTimer } of this.inFlight) retryTimer?.cancel();
+    for (const { retryTimer } of this.inFlight) retryTimer?.cancel();
     super.close();
   }
 
   /** Tries all batches again now. An attempt may be stuck at the former leader, and its timeout doubles with each retry. */
   leaderChanged(): void {
     for (const batch of [...this.inFlight]) {
-      batch.waiting?.cancel();
+      batch.retryTimer?.cancel();
       batch.tried.clear();
       batch.backOff.reset();
       this.#attempt(batch);
     }
   }
 
-  protected lateFailure(): RequestFailure {
-    return definite("timeout");
+  protected deadlineFailure(): RequestFailure {
+    return definiteFailure("timeout");
   }
 
   protected sendBatches(): void {
@@ -149,7 +149,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       const calls = this.queue.takeBatch(this.#batchSize.callsMax);
       if (calls.length === 0) return;
 
-      const { question: requestType, attemptMs, backOff } = this.options;
+      const { requestType, attemptMs, backOff } = this.options;
       const batch: Batch<C> = {
         calls,
         payload: requestType.encode(calls, this.dependencies.answerAs()),
@@ -158,7 +158,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
         backOff: new BackOff(backOff),
         attemptMs,
         attempts: 0,
-        waiting: undefined,
+        retryTimer: undefined,
       };
       this.begin(batch);
       this.#attempt(batch);
@@ -167,9 +167,9 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
 
   #attempt(batch: Batch<C>): void {
     const { subjects, clock, targets } = this.dependencies;
-    const { operation } = this.options.question;
+    const { operation } = this.options.requestType;
     const remainingMs = batch.deadline - clock.now();
-    if (remainingMs <= 0) for (const call of batch.calls) if (!call.settled) call.fail(definite("timeout"));
+    if (remainingMs <= 0) for (const call of batch.calls) if (!call.settled) call.fail(definiteFailure("timeout"));
     if (batch.calls.every((call) => call.settled)) return this.#finish(batch);
     batch.attempts += 1;
     const attempt = batch.attempts;
@@ -188,20 +188,20 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     const response = result.kind === "answer" ? decodeBatchResults(result.payload, batch.calls.length) : undefined;
     if (response?.kind === "results") {
       this.#adaptBatchSize(response.results);
-      this.learn(batch, response.results);
+      this.recordCosts(batch, response.results);
       targets.succeeded(member);
       const isImmutable = result.kind === "answer" && result.isLasting === true;
-      if (result.kind === "answer" && batch.calls.length > 1) keepMemory(result.payload);
-      const areRevisionsHidden = batch.calls.every((call) => call.isUnseen);
-      this.dependencies.newest.recordBatch(response.results, areRevisionsHidden);
-      const source = { member, lost: definite("timeout-connection-lost") };
+      if (result.kind === "answer" && batch.calls.length > 1) preventRecycling(result.payload);
+      const areRevisionsHidden = batch.calls.every((call) => call.isRevisionHidden);
+      this.dependencies.newestSeen.recordBatch(response.results, areRevisionsHidden);
+      const source = { member, lostFailure: definiteFailure("timeout-connection-lost") };
       response.results.forEach((outcome, index) =>
         settleFromResult(batch.calls[index]!, outcome, source, this.dependencies, isImmutable),
       );
       return this.#finish(batch);
     }
     if (response?.refusal.reason === "malformed") {
-      const failure = definite("internal", "a member could not read the request");
+      const failure = definiteFailure("internal", "a member could not read the request");
       for (const call of batch.calls) call.fail(failure);
       return this.#finish(batch);
     }
@@ -228,11 +228,11 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
   }
 
   #attemptLater(batch: Batch<C>): void {
-    batch.waiting = this.dependencies.clock.setTimer(batch.backOff.next(), () => this.#attempt(batch));
+    batch.retryTimer = this.dependencies.clock.setTimer(batch.backOff.next(), () => this.#attempt(batch));
   }
 
   #finish(batch: Batch<C>): void {
-    batch.waiting?.cancel();
+    batch.retryTimer?.cancel();
     this.inFlight.delete(batch);
     this.scheduleSend();
   }

@@ -76,7 +76,7 @@ export class Routing {
   readonly timeoutCause: TimeoutCause;
   readonly queries: NodeQueries;
   readonly directory: MemberDirectory;
-  readonly newest = new NewestRevision();
+  readonly newestSeen = new NewestRevision();
   readonly proposer: Proposer;
   readonly leaderRequests: LeaderRequests;
   readonly linearizable: Reader;
@@ -86,14 +86,14 @@ export class Routing {
   /** Sorted ranges and transactions that take many steps go one by one, so that they don't fill the batches of large ranges. */
   readonly stepped: Readers;
   /** The readers for the users and roles. They are separate, so that a full queue of reads doesn't keep callers and their renewals from being checked. */
-  readonly users: Readers;
+  readonly authReaders: Readers;
   readonly leaseReader: Reader<LeaseQueryCall>;
   /** Lists the keys of a lease. That may take seconds, so renewals must not wait for it, and it is repeated only late. */
   readonly leaseKeys: Reader<LeaseQueryCall>;
   /** Checks who may renew a lease. */
   readonly leaderState: Reader;
   /** Polls for the jobs of work queues. Only one member can keep their workers apart, so it reads at the leader. */
-  readonly offers: Reader;
+  readonly jobPolls: Reader;
   /** Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that it has just got. */
   readonly leaseLister: Reader;
   readonly #unresponsiveMembers: UnresponsiveMembers;
@@ -124,17 +124,17 @@ export class Routing {
     const { readPreference } = options;
     this.linearizable = this.#newReader(false, readPreference);
     this.serializable = this.#newReader(true, readPreference);
-    this.users = this.#newReaders(readPreference, () => ({ queue: this.#unthrottledQueueOptions }));
+    this.authReaders = this.#newReaders(readPreference, () => ({ queue: this.#unthrottledQueueOptions }));
     // Transferring a large response from another member costs more than the request for the read index.
     const largeReadPreference = readPreference === "auto" ? "home" : readPreference;
     this.long = this.#newReaders(largeReadPreference, (serializable) => ({
       attemptMsMax: LONG_ATTEMPT_MS_MAX,
-      question: longRead(serializable, "long"),
+      requestType: longRead(serializable, "long"),
     }));
     const steppedOptions = { ...STEPPED_READ_OPTIONS, queue: { ...this.#queueOptions, batchCallsMax: 1 } };
     this.stepped = this.#newReaders(largeReadPreference, (serializable) => ({
       ...steppedOptions,
-      question: longRead(serializable, "steps"),
+      requestType: longRead(serializable, "steps"),
     }));
     this.leaseReader = this.#newLeaderReader(LEASE_QUERY);
     this.leaseKeys = this.#newLeaderReader(LEASE_QUERY, Math.max(STEPPED_READ_OPTIONS.attemptMs, electionTimeoutMs), {
@@ -142,7 +142,7 @@ export class Routing {
       queue: { ...this.#unthrottledQueueOptions, batchCallsMax: LISTED_LEASES_MAX },
     });
     this.leaderState = this.#newLeaderReader(SERIALIZABLE_READ);
-    this.offers = this.#newLeaderReader(SERIALIZABLE_READ, electionTimeoutMs, {
+    this.jobPolls = this.#newLeaderReader(SERIALIZABLE_READ, electionTimeoutMs, {
       batchesInFlightMax: options.readBatchesInFlight,
       queue: this.#queueOptions,
     });
@@ -150,11 +150,11 @@ export class Routing {
     // Reads in steps and lists of keys are left out, because a second attempt would double much work.
     const leaderDependentReaders = [
       this.linearizable,
-      this.users.linearizable,
+      this.authReaders.linearizable,
       this.long.linearizable,
       this.leaseReader,
       this.leaderState,
-      this.offers,
+      this.jobPolls,
     ];
     let formerLeader: LeaderTerm | undefined;
     tracker.onChange(() => {
@@ -167,11 +167,11 @@ export class Routing {
     });
     this.leaderRequests = new LeaderRequests(transport, subjects, clock, tracker, this.timeoutCause);
     this.#readers = [
-      ...[this, this.long, this.stepped, this.users].flatMap((pair) => [
+      ...[this, this.long, this.stepped, this.authReaders].flatMap((pair) => [
         pair.linearizable,
         pair.serializable,
       ]),
-      ...[this.leaseReader, this.leaseKeys, this.leaderState, this.offers, this.leaseLister],
+      ...[this.leaseReader, this.leaseKeys, this.leaderState, this.jobPolls, this.leaseLister],
     ];
   }
 
@@ -216,7 +216,7 @@ export class Routing {
 
   #newProposer(): Proposer {
     const { gateway, writeBatchesInFlight, electionTimeoutMs } = this.options;
-    const { tracker, timeoutCause, answerAs: headerMemberId, newest: newestSeen } = this;
+    const { tracker, timeoutCause, answerAs: headerMemberId, newestSeen } = this;
     return new Proposer(
       {
         gateway,
@@ -225,7 +225,7 @@ export class Routing {
         deposedGraceMs: electionTimeoutMs,
         backOff: { firstMs: 20, maxMs: 500 },
       },
-      { ...this.dependencies, tracker, timeoutCause, answerAs: headerMemberId, newest: newestSeen },
+      { ...this.dependencies, tracker, timeoutCause, answerAs: headerMemberId, newestSeen },
     );
   }
 
@@ -245,14 +245,14 @@ export class Routing {
     overrides: Partial<ReaderOptions> = {},
   ): Reader {
     const { isLeaderFar, readBatchesInFlight } = this.options;
-    const { tracker, directory, answerAs: headerMemberId, newest: newestSeen } = this;
+    const { tracker, directory, answerAs: headerMemberId, newestSeen } = this;
     const withoutHome = readPreference === "home" ? "auto" : readPreference;
     // Serializable reads need no ReadIndex, so every member is as fast as the leader, which has more work.
     const preference = serializable && withoutHome === "auto" ? "spread" : withoutHome;
     const preferenceWithHome = serializable ? "home" : readPreference;
     return new Reader(
       {
-        question: serializable ? SERIALIZABLE_READ : LINEARIZABLE_READ,
+        requestType: serializable ? SERIALIZABLE_READ : LINEARIZABLE_READ,
         batchesInFlightMax: readBatchesInFlight,
         queue: this.#queueOptions,
         attemptMs: 500,
@@ -263,9 +263,9 @@ export class Routing {
       {
         ...this.dependencies,
         answerAs: headerMemberId,
-        newest: newestSeen,
+        newestSeen,
         targets: new ReadTargets(
-          { preference, withHome: preferenceWithHome, isLeaderFar, learners: serializable, avoidMs: 1000 },
+          { preference, preferenceWithHome, isLeaderFar, learners: serializable, avoidMs: 1000 },
           directory,
           tracker,
           this.dependencies.clock,
@@ -280,10 +280,10 @@ export class Routing {
     attemptMs = this.options.electionTimeoutMs,
     overrides: Partial<ReaderOptions<C>> = {},
   ): Reader<C> {
-    const { tracker, answerAs: headerMemberId, newest: newestSeen } = this;
+    const { tracker, answerAs: headerMemberId, newestSeen } = this;
     return new Reader(
       {
-        question: requestType,
+        requestType,
         batchesInFlightMax: LEASE_BATCHES_IN_FLIGHT,
         queue: this.#unthrottledQueueOptions,
         // A request for a lease that is about to expire waits for a commit. If that takes longer than an election timeout, there may be
@@ -293,7 +293,7 @@ export class Routing {
         backOff: BACK_OFF,
         ...overrides,
       },
-      { ...this.dependencies, answerAs: headerMemberId, newest: newestSeen, targets: new LeaderTarget(tracker) },
+      { ...this.dependencies, answerAs: headerMemberId, newestSeen, targets: new LeaderTarget(tracker) },
     );
   }
 }

@@ -27,7 +27,7 @@ export class TimeoutCause {
    * "connection lost" if the connection to the broker was down after the request started. Otherwise it is a plain timeout.
    */
   classify(startedAt: Instant): FailureCode {
-    const electedAt = this.tracker.newest?.since;
+    const electedAt = this.tracker.lastKnownLeader?.since;
     if (electedAt !== undefined && startedAt < electedAt && startedAt > electedAt - 2 * this.electionTimeoutMs) {
       return "timeout-leader-failed";
     }

@@ -5,9 +5,9 @@ import { everyRange } from "./key-prefixes";
 
 /** The send sequence numbers of the last writes of one connection. */
 interface LastWrites {
-  any: number;
+  anyWrite: number;
   /** The last write of a range of keys, or without keys, such as the revocation of a lease. */
-  wide: number;
+  multiKeyWrite: number;
   readonly byKey: Map<string, number>;
 }
 
@@ -15,18 +15,18 @@ interface LastWrites {
 export function markUnsafeToResend(calls: readonly WriteCall[], sent: readonly WriteCall[]): void {
   const connections = new Map<string | undefined, LastWrites>();
   for (const call of sent.filter(needsOrdering)) {
-    const last = connections.get(call.address) ?? { any: 0, wide: 0, byKey: new Map<string, number>() };
+    const last = connections.get(call.address) ?? { anyWrite: 0, multiKeyWrite: 0, byKey: new Map<string, number>() };
     connections.set(call.address, last);
     const keys = singleKeysOf(call);
-    last.any = Math.max(last.any, call.sendSequence);
-    if (keys === undefined) last.wide = Math.max(last.wide, call.sendSequence);
+    last.anyWrite = Math.max(last.anyWrite, call.sendSequence);
+    if (keys === undefined) last.multiKeyWrite = Math.max(last.multiKeyWrite, call.sendSequence);
     for (const key of keys ?? []) last.byKey.set(key, Math.max(last.byKey.get(key) ?? 0, call.sendSequence));
   }
   for (const call of calls.filter(needsOrdering)) {
     const last = connections.get(call.address);
-    if (last === undefined || last.any < call.sendSequence) continue;
+    if (last === undefined || last.anyWrite < call.sendSequence) continue;
     const isLater = (key: string): boolean => (last.byKey.get(key) ?? 0) > call.sendSequence;
-    call.isOvertaken ||= last.wide > call.sendSequence || (singleKeysOf(call)?.some(isLater) ?? true);
+    call.laterWriteMayHaveApplied ||= last.multiKeyWrite > call.sendSequence || (singleKeysOf(call)?.some(isLater) ?? true);
   }
 }
 

@@ -1,22 +1,22 @@
-import type { WriteStamp } from "@quorate/protocol";
+import type { WriteSequence } from "@quorate/protocol";
 import type { StampedCommands } from "@quorate/wire";
 import type { WriteCall } from "../call/routed-call";
 
-/** The gateway's part of fencing: it knows the leader's epoch, and passes the stamps of clients on. `WriteStamp` explains the protocol. */
-export class WriteStamps {
+/** The gateway's part of fencing: it knows the leader's epoch, and passes the stamps of clients on. `WriteSequence` explains the protocol. */
+export class WriteFencing {
   #term = 0;
   #generation = 0;
   #epoch = "";
   /** The last proposal with a part of each message whose writes must keep their order. */
-  readonly #lastProposals = new WeakMap<WriteStamp, number>();
+  readonly #lastProposals = new WeakMap<WriteSequence, number>();
 
   /** Returns the epoch of the leader of this term. */
   epochOfTerm(term: number): string {
-    if (term !== this.#term) this.learn(term, 0);
+    if (term !== this.#term) this.setEpoch(term, 0);
     return this.#epoch;
   }
 
-  learn(term: number, generation: number): void {
+  setEpoch(term: number, generation: number): void {
     this.#term = term;
     this.#generation = generation;
     this.#epoch = `${term}.${generation}`;
@@ -34,7 +34,7 @@ export class WriteStamps {
       for (count = 1; position + count < calls.length && calls[position + count]!.stamp === stamp;)
         count += 1;
       if (stamp === undefined) continue;
-      const { client, sequence, givenUp, repeatsKeys } = stamp;
+      const { client, sequence, highestAbandoned: givenUp, repeatsKeys } = stamp;
       const after = repeatsKeys ? (this.#lastProposals.get(stamp) ?? 0) : 0;
       if (repeatsKeys) this.#lastProposals.set(stamp, proposal);
       (stamps ??= []).push({

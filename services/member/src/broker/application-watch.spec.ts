@@ -2,20 +2,20 @@ import type * as fs from "node:fs";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { listApplications, writeNewCredentials, type BrokerLogin } from "@quorate/broker";
+import { writeSecretList, writeNewCredentials, type BrokerLogin } from "@quorate/broker";
 import { SILENT_LOGGER } from "@quorate/telemetry";
-import { ApplicationWatch } from "./application-watch";
+import { ApplicationSecretsWatcher } from "./application-watch";
 
 describe("ApplicationWatch", () => {
   let directory: string;
-  let watch: ApplicationWatch;
+  let watch: ApplicationSecretsWatcher;
   const path = (name: string): string => join(directory, `client-${name}.nkey`);
 
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), "applications-"));
     for (const name of ["a", "b"]) writeNewCredentials(path(name));
-    listApplications(directory, ["client-a", "client-b"], []);
-    watch = new ApplicationWatch(directory, SILENT_LOGGER);
+    writeSecretList(directory, ["client-a", "client-b"], []);
+    watch = new ApplicationSecretsWatcher(directory, SILENT_LOGGER);
   });
   afterEach(() => {
     jest.restoreAllMocks();
@@ -35,21 +35,21 @@ describe("ApplicationWatch", () => {
   });
 
   it("keeps a removal while the list is missing, and applies other changes", async () => {
-    listApplications(directory, ["client-a"], []);
+    writeSecretList(directory, ["client-a"], []);
     const warn = jest.spyOn(SILENT_LOGGER, "warn");
-    watch = new ApplicationWatch(directory, SILENT_LOGGER);
+    watch = new ApplicationSecretsWatcher(directory, SILENT_LOGGER);
     rmSync(join(directory, "applications.txt"));
     expect([await check(), await check()]).toEqual([undefined, undefined]);
     rmSync(path("a"));
     expect([await check(), await check()]).toEqual([undefined, ""]);
-    listApplications(directory, ["client-b"], []);
+    writeSecretList(directory, ["client-b"], []);
     expect([await check(), await check()]).toEqual([undefined, "client-b"]);
     expect(warn.mock.calls).toEqual([[expect.stringContaining("stays in force"), expect.anything()]]);
   });
 
   it("doesn't start without a list", () => {
     rmSync(join(directory, "applications.txt"));
-    expect(() => new ApplicationWatch(directory, SILENT_LOGGER)).toThrow("has no applications.txt");
+    expect(() => new ApplicationSecretsWatcher(directory, SILENT_LOGGER)).toThrow("has no applications.txt");
   });
 
   it("keeps the applications while a file is invalid", async () => {
@@ -76,7 +76,7 @@ describe("ApplicationWatch", () => {
   it("admits nobody once the last secret is deleted, but doesn't start that way", async () => {
     for (const name of ["a", "b"]) rmSync(path(name));
     expect([await check(), await check()]).toEqual([undefined, ""]);
-    expect(() => new ApplicationWatch(directory, SILENT_LOGGER)).toThrow("has no secret");
+    expect(() => new ApplicationSecretsWatcher(directory, SILENT_LOGGER)).toThrow("has no secret");
   });
 
   it("tries again if the broker's configuration could not be written", async () => {

@@ -1,8 +1,8 @@
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { backgroundClock, everyBeat, messageOf, type Timer } from "@quorate/base";
-import { applicationLogins, readSecretList, type BrokerLogin, type SecretList } from "@quorate/broker";
+import { backgroundClock, setAlignedInterval, messageOf, type Timer } from "@quorate/base";
+import { readApplicationLogins, readSecretList, type BrokerLogin, type SecretList } from "@quorate/broker";
 import type { Logger } from "@quorate/telemetry";
 
 const CHECK_MS = 1000;
@@ -13,7 +13,7 @@ const COPY_ALL_REMEDY =
 type UpdateLogins = (logins: readonly BrokerLogin[]) => Promise<void>;
 
 /** Follows the directory of `--nats-clients`, so that a removed application or a replaced secret loses its access without a restart. */
-export class ApplicationWatch {
+export class ApplicationSecretsWatcher {
   #logins: readonly BrokerLogin[];
   /** The fingerprint of the files at the last check, at the last successful read, and at the last logged error. */
   #lastCheckedFingerprint: string | undefined;
@@ -41,7 +41,7 @@ export class ApplicationWatch {
 
   follow(updateLogins: UpdateLogins): Timer {
     let checking: Promise<void> | undefined;
-    return everyBeat(backgroundClock, CHECK_MS, () => {
+    return setAlignedInterval(backgroundClock, CHECK_MS, () => {
       checking ??= this.check(updateLogins).finally(() => (checking = undefined));
     });
   }
@@ -90,7 +90,7 @@ export class ApplicationWatch {
     };
     const list = readSecretList(this.directory);
     this.#list = list ?? this.#list;
-    const logins = applicationLogins(this.directory, warn, { ...options, list: this.#list });
+    const logins = readApplicationLogins(this.directory, warn, { ...options, list: this.#list });
     if (list === undefined && !this.#isListMissing)
       this.logger.warn(
         `${this.directory} has no applications.txt: the last one stays in force, but this member can't restart`,

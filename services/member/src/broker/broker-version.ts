@@ -10,7 +10,7 @@ export function brokerVersion(program: string): string {
 }
 
 /** True from nats-server 2.10 on. */
-export function knowsRoutePools(program: string): boolean {
+export function supportsRoutePools(program: string): boolean {
   try {
     return /^2\.\d{2,}\./.test(brokerVersion(program));
   } catch {

@@ -4,7 +4,7 @@ import type { Timer } from "@quorate/base";
 import { memoryBudget, processMemory } from "@quorate/memory";
 import { isEncryptedUrl, toTlsOptions } from "@quorate/options";
 import { EXIT } from "@quorate/raft-node";
-import { findNatsServer, freePort, natsServerInstallation } from "@quorate/programs";
+import { findNatsServer, freePort, natsServerInstallHint } from "@quorate/programs";
 import {
   ApplicationInboxes,
   type BrokerRoutes,
@@ -19,7 +19,7 @@ import {
   withOpenRoutes,
   withRoutes,
   BrokerProcess,
-  NatsEntrance,
+  NatsProxy,
 } from "@quorate/broker";
 import { replaceFileAsync } from "@quorate/files";
 import { StoredMemberError } from "@quorate/member-folder";
@@ -27,21 +27,21 @@ import { parseClusterName } from "@quorate/protocol";
 import { openFilesMax, type Logger } from "@quorate/telemetry";
 import type { DirectLinkProvider } from "@quorate/transport";
 import { writeBrokerConfig } from "../folder/broker-files";
-import { formatServerName, type BrokerTitle } from "../joining/broker-names";
+import { formatServerName, type ServerNameFields } from "../joining/broker-names";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import { applicationUrls, natsWeaknesses } from "../options/nats-access";
 import { locksPeerUrlsWhileAlone } from "../options/peer-access";
 import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
-import { ApplicationWatch } from "./application-watch";
-import { knowsRoutePools } from "./broker-version";
+import { ApplicationSecretsWatcher } from "./application-watch";
+import { supportsRoutePools } from "./broker-version";
 
 /** The broker of a member, with its connections to the other members' brokers. */
-export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "keptOut" | "id"> &
+export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "refusedClusters" | "id"> &
   Pick<BrokerRoutes, "connect" | "redial"> & {
     /** The gateway's direct link through the NATS proxy. `undefined` if applications connect to the broker itself. */
     readonly gatewayDirectLink: DirectLinkProvider | undefined;
-    readonly lameDuck: NatsEntrance["lameDuck"] | undefined;
+    readonly lameDuck: NatsProxy["lameDuck"] | undefined;
     /** Whether it refuses all peers: see {@link locksPeerUrlsWhileAlone}. */
     readonly isLocked: boolean;
     /** Locks or unlocks the peer URLs, if this member's are locked while it is alone. */
@@ -56,7 +56,7 @@ export interface MemberBrokerDependencies {
   readonly avoided?: readonly string[] | undefined;
   /** Set while a recovery waits for former members, whose peer URLs may be unknown. */
   readonly expectsMembers: boolean;
-  readonly title: Omit<BrokerTitle, "member">;
+  readonly title: Omit<ServerNameFields, "member">;
   readonly logger: Logger;
   /** Called when the certificate of a member or an application is revoked. */
   readonly revoked: () => void;
@@ -71,7 +71,7 @@ export async function startMemberBroker(
   const program = findNatsServer();
   if (program === undefined)
     throw new StoredMemberError(
-      `nats-server is not installed. Install it with ${natsServerInstallation()}, or give the addresses of running brokers with --nats-url.`,
+      `nats-server is not installed. Install it with ${natsServerInstallHint()}, or give the addresses of running brokers with --nats-url.`,
     );
   const { peers, avoided = [], expectsMembers } = dependencies;
   const openUrls = openPeerUrls(options, [...settings.givenPeers, ...peers]);
@@ -85,7 +85,7 @@ export async function startMemberBroker(
   const routes = await createRoutes(await withChosenPeerPorts(options), dependencies);
   const cluster = parseClusterName(options.cluster);
   const applications =
-    options.natsClients === undefined ? undefined : new ApplicationWatch(options.natsClients, logger);
+    options.natsClients === undefined ? undefined : new ApplicationSecretsWatcher(options.natsClients, logger);
   const inboxes = new ApplicationInboxes(cluster, applications?.logins ?? []);
   const natsProxy = createNatsProxy(options, inboxes, dependencies);
   if (applications !== undefined && natsProxy === undefined)
@@ -108,12 +108,12 @@ export async function startMemberBroker(
         clients: options.advertiseClientUrls ?? [],
         peers: advertisedPeerUrls(options),
       }),
-      entranceUrl: options.natsEntranceUrl,
+      entranceUrl: options.natsProxyUrl,
       pendingBytesMax: memoryBudget(options.memoryLimit).brokerPendingBytes,
       filesMax: openFilesMax(),
       routes: {
         cluster: options.brokerCluster,
-        withoutPool: knowsRoutePools(program),
+        withoutPool: supportsRoutePools(program),
         isLocked,
         ...routes.plan,
       },
@@ -159,7 +159,7 @@ export async function startMemberBroker(
     },
     gatewayDirectLink: natsProxy?.gatewayDirectLink(cluster),
     lameDuck: natsProxy?.lameDuck,
-    keptOut: () => broker.keptOut(),
+    refusedClusters: () => broker.refusedClusters(),
     get isLocked() {
       return isLocked;
     },
@@ -205,12 +205,12 @@ function createNatsProxy(
   options: MemberOptions,
   inboxes: ApplicationInboxes,
   { logger, revoked }: MemberBrokerDependencies,
-): NatsEntrance | undefined {
-  const { natsEntranceUrl: url, listenNatsUrl: brokerUrl } = options;
+): NatsProxy | undefined {
+  const { natsProxyUrl: url, listenNatsUrl: brokerUrl } = options;
   if (url === undefined) return undefined;
   const needsSecret = options.natsAdmits === "with-secret";
   const proxyOptions = { url, brokerUrl, needsSecret, inboxes, sharesInboxes: options.natsInboxes === "shared" };
-  if (!isEncryptedUrl(url)) return new NatsEntrance({ ...proxyOptions, tls: undefined }, { logger });
+  if (!isEncryptedUrl(url)) return new NatsProxy({ ...proxyOptions, tls: undefined }, { logger });
   const tls = toTlsOptions({
     ...options,
     // The gateway then finds this certificate.
@@ -219,7 +219,7 @@ function createNatsProxy(
     advertiseClientUrls: options.advertiseClientUrls ?? [],
   });
   if (tls === undefined) throw new TypeError("the checks of the options demand a certificate for tls://");
-  return new NatsEntrance({ ...proxyOptions, tls }, { logger, revoked });
+  return new NatsProxy({ ...proxyOptions, tls }, { logger, revoked });
 }
 
 /**
@@ -253,5 +253,5 @@ async function createRoutes(
   logger.info("this process connects the members' brokers, which costs more processor time", { reason });
   const directory = join(settings.dataDir, "broker");
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  return relayedRoutes(options, { advertised, others, later: avoided, directory }, { logger, revoked });
+  return relayedRoutes(options, { advertised, others, laterPeerUrls: avoided, directory }, { logger, revoked });
 }

@@ -28,7 +28,7 @@ describe("NatsPorts", () => {
   it("differ for members that start at the same time, and are the same at the next start", async () => {
     const others = await Promise.all([1, 2, 3].map(start));
     const own = await start();
-    const urls = [own, ...others].flatMap(({ access }) => [access.natsEntranceUrl, access.listenNatsUrl]);
+    const urls = [own, ...others].flatMap(({ access }) => [access.natsProxyUrl, access.listenNatsUrl]);
     expect(new Set(urls).size).toBe(8);
     own.ports.commit();
     for (const { ports } of others) ports[Symbol.dispose](); // lower ports are free again

@@ -28,7 +28,7 @@ export class NatsPorts implements Disposable {
    * @param isDefault No unencrypted address was configured.
    */
   async choose(access: NatsAccess, isDefault: boolean): Promise<NatsAccess> {
-    const { natsEntranceUrl: proxyUrl, natsAdmits } = access;
+    const { natsProxyUrl: proxyUrl, natsAdmits } = access;
     if (natsAdmits === "off") return { ...access, listenNatsUrl: await this.#chooseUrl("inner-port", []) };
     const isEncrypted = proxyUrl !== undefined && isEncryptedUrl(proxyUrl);
     const url = isDefault
@@ -37,8 +37,8 @@ export class NatsPorts implements Disposable {
     if (proxyUrl === undefined || isEncrypted) return { ...access, listenNatsUrl: url };
     // Behind the NATS proxy, a broker can announce only one address. Clients with a secret rely on learning all of them.
     if (natsAdmits === "with-secret" && hasSeveralAddresses(url))
-      return { ...access, natsEntranceUrl: undefined };
-    return { ...access, natsEntranceUrl: url, listenNatsUrl: await this.#chooseUrl("inner-port", [], url) };
+      return { ...access, natsProxyUrl: undefined };
+    return { ...access, natsProxyUrl: url, listenNatsUrl: await this.#chooseUrl("inner-port", [], url) };
   }
 
   /** Stores the ports for the next start, and releases their reservations. Call this once the broker listens. */

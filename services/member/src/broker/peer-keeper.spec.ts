@@ -1,7 +1,7 @@
 import { VirtualTime } from "@quorate/base";
 import type { NodeMember } from "@quorate/wire";
 import type { Identity } from "@quorate/lifecycle";
-import { PeerKeeper } from "./peer-keeper";
+import { PeerTracker } from "./peer-keeper";
 
 const SELF = { memberId: 1n, peers: ["http://b:1"] } as unknown as Identity;
 
@@ -14,7 +14,7 @@ function scene(ownUrl = "http://a:1") {
     writes.push({ peers, ...Promise.withResolvers<void>() });
     return writes.at(-1)!.promise;
   };
-  new PeerKeeper(SELF, {
+  new PeerTracker(SELF, {
     peerUrls: [ownUrl],
     members: () => members,
     connect,

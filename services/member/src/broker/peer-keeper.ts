@@ -1,10 +1,10 @@
-import { type Clock, type Timer, everyBeat } from "@quorate/base";
+import { type Clock, type Timer, setAlignedInterval } from "@quorate/base";
 import { socketPathOf, withoutZone } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 import type { NodeMember } from "@quorate/wire";
-import { membersToCall, type Identity } from "@quorate/lifecycle";
+import { membersToDial, type Identity } from "@quorate/lifecycle";
 
-export interface PeerKeeperDependencies {
+export interface PeerTrackerDependencies {
   /** Where this member runs now. */
   readonly peerUrls: readonly string[];
   /** The members as this one has applied them. */
@@ -26,7 +26,7 @@ const CHECKS_UNTIL_ALONE = 3;
  * Follows the peer URLs of the other members. The running broker gets them, and so does `member.json` for the next start. Members
  * that have all moved then find each other by their applied state, even if the file is out of date.
  */
-export class PeerKeeper implements Disposable {
+export class PeerTracker implements Disposable {
   #stored: Identity;
   #isStoring = false;
   #hasWarned = false;
@@ -36,10 +36,10 @@ export class PeerKeeper implements Disposable {
   /** @param stored What `member.json` holds now. */
   constructor(
     stored: Identity,
-    private readonly dependencies: PeerKeeperDependencies,
+    private readonly dependencies: PeerTrackerDependencies,
   ) {
     this.#stored = stored;
-    this.#timer = everyBeat(dependencies.clock, CHECK_MS, () => this.#check());
+    this.#timer = setAlignedInterval(dependencies.clock, CHECK_MS, () => this.#check());
     this.#check();
   }
 
@@ -54,7 +54,7 @@ export class PeerKeeper implements Disposable {
     const hasOthers = all.some(({ id }) => id !== this.#stored.memberId);
     this.#checksAlone = hasOthers ? 0 : this.#checksAlone + 1;
     if (hasOthers || this.#checksAlone >= CHECKS_UNTIL_ALONE) this.dependencies.setAlone(!hasOthers);
-    const others = membersToCall({ id: this.#stored.memberId, peerUrls }, all, this.#stored.peers);
+    const others = membersToDial({ id: this.#stored.memberId, peerUrls }, all, this.#stored.peers);
     // A new member connects by itself at its first start.
     connect(usableUrls(others.filter(({ name }) => name !== "")));
     const peers = usableUrls(others);

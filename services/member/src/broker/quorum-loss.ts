@@ -1,10 +1,10 @@
-import { everyBeat, type Clock } from "@quorate/base";
-import type { NatsEntrance } from "@quorate/broker";
+import { setAlignedInterval, type Clock } from "@quorate/base";
+import type { NatsProxy } from "@quorate/broker";
 import type { Logger } from "@quorate/telemetry";
 import { leaderLostAfterMs, type NodeStatus } from "@quorate/wire";
 
 export interface QuorumLossDependencies {
-  readonly lameDuck: Pick<NatsEntrance["lameDuck"], "check">;
+  readonly lameDuck: Pick<NatsProxy["lameDuck"], "check">;
   readonly status: () => Pick<NodeStatus, "leader" | "members" | "witness">;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn">;
@@ -13,14 +13,14 @@ export interface QuorumLossDependencies {
 const CHECK_MS = 500;
 
 /** Sends NATS clients to other members while this one has known no leader for longer than a failover takes. */
-export function sendClientsAwayWithoutQuorum(
+export function redirectClientsOnQuorumLoss(
   electionTimeoutMs: number,
   { lameDuck, status, clock, logger }: QuorumLossDependencies,
 ): Disposable {
   // This counts checks instead of time, because the process may have been paused.
   let leaderlessChecks = 0;
   let hasLogged = false;
-  const timer = everyBeat(clock, CHECK_MS, () => {
+  const timer = setAlignedInterval(clock, CHECK_MS, () => {
     const { leader, members, witness } = status();
     leaderlessChecks = leader === undefined && members.length > 1 ? leaderlessChecks + 1 : 0;
     hasLogged &&= leaderlessChecks > 0;

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { BackOff, everyBeat, hexId, type Clock, type Timer } from "@quorate/base";
+import { BackOff, setAlignedInterval, hexId, type Clock, type Timer } from "@quorate/base";
 import { parseListenUrl, socketPathOf } from "@quorate/options";
 import type { MemberId } from "@quorate/raft";
 import type { NodeMember } from "@quorate/wire";
@@ -26,7 +26,7 @@ export class Redialler implements Disposable {
   readonly #timer: Timer;
 
   constructor(private readonly dependencies: RediallerDependencies) {
-    this.#timer = everyBeat(dependencies.clock, CHECK_MS, () => this.#check());
+    this.#timer = setAlignedInterval(dependencies.clock, CHECK_MS, () => this.#check());
   }
 
   [Symbol.dispose](): void {

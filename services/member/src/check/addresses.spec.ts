@@ -38,7 +38,7 @@ describe("checkAddresses", () => {
     };
     const taken = url.replace("http:", "nats:");
     expect(await brokerFindings([`--listen-nats-url=${taken}`])).toMatchObject([{ state: "error" }]);
-    expect(await brokerFindings([], { listenNatsUrl: taken, natsEntranceUrl: taken })).toEqual([]);
+    expect(await brokerFindings([], { listenNatsUrl: taken, natsProxyUrl: taken })).toEqual([]);
   });
 
   it("names the process that uses an address", async () => {

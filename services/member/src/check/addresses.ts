@@ -1,4 +1,4 @@
-import { ensureFree, ListenError } from "@quorate/http-server";
+import { ensureAddressesFree, ListenError } from "@quorate/http-server";
 import { failure, ok, parseListenUrl, socketPathOf, warning, type Finding } from "@quorate/options";
 import { type PlannedAddress, type OpenAddress, memberCheckPlan } from "./check-plan";
 import { findListeningProcess } from "./listener";
@@ -50,7 +50,7 @@ function addressInUseFinding(flag: string, url: string, ownCommand: string | und
 /** Tries to listen on the address. @returns The code of the error, or `undefined`. */
 async function listenProblem(url: string): Promise<string | undefined> {
   try {
-    await ensureFree([url]);
+    await ensureAddressesFree([url]);
     return undefined;
   } catch (error) {
     if (!(error instanceof ListenError)) throw error;

@@ -2,7 +2,7 @@ import { openAddresses, type GatewayProcessOptions } from "@quorate/kv-gateway";
 import { isEncryptedUrl, parseListenUrl, type TlsSettings } from "@quorate/options";
 import type { BrokerSettings } from "@quorate/transport-nats";
 import type { AllowedNames, TlsFiles } from "@quorate/tls";
-import { parseStoreOptions, type GivenNodeOptions } from "@quorate/raft-node";
+import { parseStoreOptions, type ParsedNodeOptions } from "@quorate/raft-node";
 import type { FanoutProcessOptions } from "@quorate/watch-fanout";
 import {
   usesGeneratedCertificates,
@@ -11,7 +11,7 @@ import {
   PEER_CLIENT_FLAGS,
   PEER_FLAGS,
 } from "@quorate/broker";
-import { givenDirectory, parseInitialCluster } from "@quorate/member-folder";
+import { configuredDataDir, parseInitialCluster } from "@quorate/member-folder";
 import { applicationUrls } from "../options/nats-access";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
@@ -76,7 +76,7 @@ export interface PlannedData {
   /** Only for `quorate member`. */
   readonly member: { readonly name: string; readonly cluster: string } | undefined;
   /** Only for `quorate member`: its `--data-dir`, in which `dir` may lie. */
-  readonly given?: MemberDirectoryOptions;
+  readonly directoryOptions?: MemberDirectoryOptions;
 }
 
 export function memberCheckPlan(options: MemberOptions): CheckPlan {
@@ -92,7 +92,7 @@ export function memberCheckPlan(options: MemberOptions): CheckPlan {
       nodeDir: settings.nodeDir,
       quotaBytes: parseStoreOptions(options).quotaBytes,
       member: { name, cluster: options.forceNewCluster ? cluster : (options.givenCluster ?? cluster) },
-      given: { ...options, directory: givenDirectory(options) },
+      directoryOptions: { ...options, directory: configuredDataDir(options) },
     },
     listens: [
       ...addresses("--listen-client-urls", listenClientUrls),
@@ -135,7 +135,7 @@ export function memberCheckPlan(options: MemberOptions): CheckPlan {
   };
 }
 
-export function nodeCheckPlan(options: GivenNodeOptions): CheckPlan {
+export function nodeCheckPlan(options: ParsedNodeOptions): CheckPlan {
   const { dataDir, quotaBytes, initialCluster } = options;
   return {
     ...serviceCheckPlan("raft-node", options),

@@ -1,18 +1,18 @@
 import { messageOf } from "@quorate/base";
-import { givenDirectory } from "@quorate/member-folder";
-import { failure, inspectFileSystem, mebibytes, ok, warning, type Finding } from "@quorate/options";
+import { configuredDataDir } from "@quorate/member-folder";
+import { failure, inspectFileSystem, formatMebibytes, ok, warning, type Finding } from "@quorate/options";
 import { parseStoreOptions } from "@quorate/raft-node";
 import { checkAddresses } from "./addresses";
 import { memberCheckPlan } from "./check-plan";
 import { checkPeerFiles } from "./peers";
-import { checkCertificates, checkPrograms, withoutRepeats } from "./run-checks";
+import { checkCertificates, checkPrograms, withoutDuplicates } from "./run-checks";
 import { checkWritable } from "./data-directory";
 import type { MemberOptions } from "../options/member-options";
 import type { EtcdDirectory } from "../takeover/etcd-folder";
 import type { EtcdStore } from "../takeover/etcd-store";
 import { takeoverRefusals } from "../takeover/left-by-etcd";
 import { directoryToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } from "../takeover/prepare";
-import { HALF_MADE, judgePrepared, type PreparedVerdict } from "../takeover/prepared-record";
+import { INCOMPLETE_REASON, checkPreparedData, type PreparedVerdict } from "../takeover/prepared-record";
 
 /** The fixed part of a takeover's downtime: stopping, starting, the ballot and the election. With this and the next two figures, the estimate without a preparation is 1.2 to 2 times the restore of an etcd snapshot in tests/performance/RESULTS.md. That leaves a margin for slower machines. */
 const SWITCH_SECONDS = 4;
@@ -44,7 +44,7 @@ export async function checkTakeover(options: MemberOptions): Promise<Finding[]> 
     flag === "--listen-nats-url" ? url === options.givenNatsUrl : !isRunning,
   );
   const machine = [...checkPrograms(plan), ...(await checkAddresses(mustBeFree, undefined))];
-  return withoutRepeats([
+  return withoutDuplicates([
     ...findings,
     ...(certificates.length === 0 ? [ok("certificates", "no files are in use")] : certificates),
     ...machine.filter(({ state }) => state !== "ok"),
@@ -60,7 +60,7 @@ async function checkDirectory(options: MemberOptions): Promise<{ findings: Findi
   } catch (error) {
     const isDenied = (error as NodeJS.ErrnoException).code === "EACCES";
     const remedy = isDenied ? "Run this as the user of etcd." : "See docs/tasks/coming-from-etcd.md.";
-    const text = `${givenDirectory(options)} can't be taken over: ${messageOf(error).replace(/\.$/, "")}`;
+    const text = `${configuredDataDir(options)} can't be taken over: ${messageOf(error).replace(/\.$/, "")}`;
     return { findings: [failure("data of etcd", { text, remedy })], isRunning: true };
   }
 }
@@ -70,7 +70,7 @@ function etcdDataFindings(
   options: MemberOptions,
   { directory, isRunning }: { readonly directory: string; readonly isRunning: boolean },
 ): Finding[] {
-  const verdict = judgePrepared(directory, etcd);
+  const verdict = checkPreparedData(directory, etcd);
   const copied = verdict.kind === "usable" ? verdict.record.progress.revision : 0;
   const { revision, all, rest: remaining } = etcd.withStore((store) => {
     const total = estimateCost(store);
@@ -82,7 +82,7 @@ function etcdDataFindings(
     };
   });
   const { length } = etcd.members.all;
-  const summary = `${length} member${length === 1 ? "" : "s"}, revision ${revision}, ${mebibytes(all.bytes)}`;
+  const summary = `${length} member${length === 1 ? "" : "s"}, revision ${revision}, ${formatMebibytes(all.bytes)}`;
   const unprepared = `about ${Math.round(SWITCH_SECONDS + all.seconds)} s without a preparation`;
   const now = copied > 0 ? `, ${Math.round(SWITCH_SECONDS + remaining.seconds)} s with what is prepared now` : "";
   return [
@@ -126,7 +126,7 @@ function estimateCost({ reader: { meta }, history, revision }: EtcdStore): Conve
 function diskSpaceFinding(directory: string, bytes: number): Finding {
   const { freeBytes } = inspectFileSystem(directory);
   const needed = DISK_SPACE_FACTOR * bytes + FREE_BYTES_MIN;
-  const text = `up to ${mebibytes(needed)} more are needed, and ${mebibytes(freeBytes)} are free`;
+  const text = `up to ${formatMebibytes(needed)} more are needed, and ${formatMebibytes(freeBytes)} are free`;
   if (freeBytes >= needed) return ok("room", text);
   const remedy = "Make room on this disk. After `etcdctl defrag`, the estimate leaves out etcd's free pages.";
   return (freeBytes < bytes ? failure : warning)("room", { text, remedy });
@@ -134,7 +134,7 @@ function diskSpaceFinding(directory: string, bytes: number): Finding {
 
 function quotaFindings(bytes: number, quotaBytes: number): Finding[] {
   if (bytes <= quotaBytes) return [];
-  const text = `etcd's database is above the quota of ${mebibytes(quotaBytes)}, so Quorate may raise the alarm NOSPACE`;
+  const text = `etcd's database is above the quota of ${formatMebibytes(quotaBytes)}, so Quorate may raise the alarm NOSPACE`;
   return [warning("quota", { text, remedy: "Raise --quota-backend-bytes, or compact etcd." })];
 }
 
@@ -145,6 +145,6 @@ function preparedFinding(verdict: PreparedVerdict, revision: number): Finding {
     const copied = verdict.record.progress.revision;
     return ok(subject, `up to revision ${copied}; ${revision - copied} revisions are newer`);
   }
-  const why = verdict.kind === "unusable" ? verdict.why : HALF_MADE;
+  const why = verdict.kind === "unusable" ? verdict.why : INCOMPLETE_REASON;
   return warning(subject, { text: `a member would convert anew, because ${why}`, remedy: PREPARE_REMEDY });
 }

@@ -1,5 +1,5 @@
 import { brokerCountAdvice, ok, voterCountAdvice, warning, type Finding } from "@quorate/options";
-import { independentBrokers } from "@quorate/transport-nats";
+import { countIndependentBrokers } from "@quorate/transport-nats";
 import type { CheckPlan } from "./check-plan";
 import { RESPONSE_TIMEOUT_MS } from "./finding";
 
@@ -11,7 +11,7 @@ export async function checkClusterShape(
   const { voters, brokers, startsBroker } = plan;
   if (voters === undefined) return [];
   const members = voterCountAdvice(voters, plan.witness !== undefined);
-  const independent = startsBroker ? voters : await independentBrokers(brokers, RESPONSE_TIMEOUT_MS, plan.brokerLogin);
+  const independent = startsBroker ? voters : await countIndependentBrokers(brokers, RESPONSE_TIMEOUT_MS, plan.brokerLogin);
   const single = independent === undefined ? undefined : brokerCountAdvice(voters, independent);
   return [
     members === undefined

@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { putFence, writeMember } from "@quorate/member-folder";
+import { writeFence, writeMember } from "@quorate/member-folder";
 import type { PlannedData } from "./check-plan";
 import { checkDataDirectory } from "./data-directory";
 
@@ -56,7 +56,7 @@ describe("checkDataDirectory", () => {
     mkdirSync(data.nodeDir, { recursive: true });
     writeFileSync(join(data.dir, "member.json"), "{");
     expect(errors()).toContain("is corrupt");
-    putFence(data.nodeDir, {
+    writeFence(data.nodeDir, {
       part: "state",
       why: "a row is wrong",
       at: "then",

@@ -9,13 +9,13 @@ import {
   fileSystemAdvice,
   inspectFileSystem,
   freeSpaceAdvice,
-  mebibytes,
+  formatMebibytes,
   ok,
-  systemReason,
+  describeFileError,
   warning,
   type Finding,
 } from "@quorate/options";
-import { describeDirectoryProblem, verdictOn, type MemberDirectoryOptions } from "../takeover/folder-facts";
+import { describeDirectoryProblem, classifyDataDirectory, type MemberDirectoryOptions } from "../takeover/folder-facts";
 import type { PlannedData } from "./check-plan";
 
 const SUBJECT = "data directory";
@@ -32,13 +32,13 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
   const advice = fileSystemAdvice(kind);
   const space = freeSpaceAdvice(fileSystem, quotaBytes, usedBytes(dir));
   return [
-    ...((data.given && directoryChangeFindings(data.given)) ?? contentFindings(data)),
+    ...((data.directoryOptions && directoryChangeFindings(data.directoryOptions)) ?? contentFindings(data)),
     ...permissionFindings(dir),
     advice === undefined
       ? ok("file system", kind)
       : warning("file system", { ...advice, text: `${dir} (${kind}) ${advice.text}` }),
     space === undefined
-      ? ok("free space", `${mebibytes(freeBytes)}, above the quota`)
+      ? ok("free space", `${formatMebibytes(freeBytes)}, above the quota`)
       : warning("free space", space),
   ];
 }
@@ -58,7 +58,7 @@ export function checkWritable(dir: string): Finding[] {
       : "Give the directory to the user that runs this process";
     return [
       failure(SUBJECT, {
-        text: `${dir} can't be written (${path === dir ? "" : `${path}: `}${systemReason(error)})`,
+        text: `${dir} can't be written (${path === dir ? "" : `${path}: `}${describeFileError(error)})`,
         remedy: `${remedy}, or use another one.`,
       }),
     ];
@@ -74,7 +74,7 @@ export function checkWritable(dir: string): Finding[] {
 function directoryChangeFindings(options: MemberDirectoryOptions): Finding[] | undefined {
   const remedy = "See docs/troubleshooting/members.md.";
   try {
-    const verdict = verdictOn(options);
+    const verdict = classifyDataDirectory(options);
     if (verdict.kind === "refused")
       return [failure(SUBJECT, { text: describeDirectoryProblem(options.directory, verdict.problem), remedy })];
     if (verdict.kind !== "outdated") return undefined;

@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
-export interface Listener {
+export interface ListeningProcess {
   readonly pid: number;
   readonly command: string;
 }
@@ -9,7 +9,7 @@ export interface Listener {
 const TCP_STATE_LISTEN = "0A";
 
 /** Returns the process that listens on a TCP port. Works only on Linux, and only for processes that this user may inspect. */
-export function findListeningProcess(port: number): Listener | undefined {
+export function findListeningProcess(port: number): ListeningProcess | undefined {
   try {
     const sockets = new Set(["/proc/net/tcp", "/proc/net/tcp6"].flatMap((table) => inodesOf(table, port)));
     if (sockets.size === 0) return undefined;

@@ -22,7 +22,7 @@ export async function runChecks(plan: CheckPlan, syncMs: number): Promise<Findin
   const isUsable = directory.every(({ state }) => state !== "error");
   const members = await runningMembers(plan);
   const brokers = await checkBrokers(plan.brokers, plan.brokerLogin);
-  return withoutRepeats([
+  return withoutDuplicates([
     ...checkPrograms(plan),
     ...directory,
     ...(data === undefined || !isUsable || syncMs === 0 ? [] : [checkSyncLatency(data.dir, syncMs)]),
@@ -42,7 +42,7 @@ export async function checkCertificates({ certificates }: CheckPlan): Promise<Fi
 }
 
 /** Several checks read the same files, and so report the same findings. */
-export function withoutRepeats(findings: readonly Finding[]): Finding[] {
+export function withoutDuplicates(findings: readonly Finding[]): Finding[] {
   return [...new Map(findings.map((finding) => [JSON.stringify(finding), finding])).values()];
 }
 

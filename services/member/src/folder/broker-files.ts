@@ -7,7 +7,7 @@ import {
   writeNewCredentials,
   type BrokerLogin,
   brokerConfig,
-  brokerUsersText,
+  formatBrokerUsers,
   type BrokerPlan,
   type RoutesPlan,
 } from "@quorate/broker";
@@ -54,6 +54,6 @@ export function writeBrokerConfig(
     anonymousPassword,
   };
   const path = join(directory, "nats-server.conf");
-  writeFileSync(path, brokerConfig({ ...plan, users: brokerUsersText(users) }), { mode: 0o600 });
+  writeFileSync(path, brokerConfig({ ...plan, users: formatBrokerUsers(users) }), { mode: 0o600 });
   return path;
 }

@@ -1,7 +1,7 @@
 import { rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { BOOTSTRAP_FILE, freeFormerName, RECORD_FILE, moveInto } from "@quorate/member-folder";
+import { BOOTSTRAP_FILE, nextFormerName, RECORD_FILE, moveInto } from "@quorate/member-folder";
 import { listDataDirectory } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 
@@ -11,7 +11,7 @@ export async function replaceNodeDirectory(nodeDir: string, staged: string, logg
   if (listDataDirectory(nodeDir).every((file) => [RECORD_FILE, BOOTSTRAP_FILE].includes(file)))
     await rm(nodeDir, { recursive: true });
   else {
-    const path = join(dataDir, freeFormerName(dataDir));
+    const path = join(dataDir, nextFormerName(dataDir));
     moveInto(path, dataDir, ["member"]);
     logger.warn("the other files in member/ are quarantined", { path });
   }

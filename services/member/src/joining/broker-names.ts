@@ -2,7 +2,7 @@ import { unescape } from "node:querystring";
 import { hexId, parseHexId } from "@quorate/base";
 import { parseSideState, SIDE_STATE_NAMES, type BrokerName, type SideReport } from "@quorate/lifecycle";
 import type { Ancestor } from "@quorate/lineage";
-import { isSeparated } from "@quorate/member-folder";
+import { reusesClusterName } from "@quorate/member-folder";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 
 const BROKER_CLUSTER = /^([A-Za-z0-9_-]{1,64})(?:~[0-9a-f]{1,16})?$/;
@@ -14,7 +14,7 @@ const TAGS = new RegExp(`(?:${ANCESTORS_TAG.source})?(?:\\.etcd-[0-9a-f]+\\.)?${
 
 /** Returns the name by which the brokers of a cluster know each other. */
 export function brokerClusterOf(cluster: string, clusterId: bigint): string {
-  return isSeparated(clusterId) ? `${cluster}~${hexId(clusterId)}` : cluster;
+  return reusesClusterName(clusterId) ? `${cluster}~${hexId(clusterId)}` : cluster;
 }
 
 /** Returns the broker cluster name with which a clone of a cluster announces itself to its original. */
@@ -41,7 +41,7 @@ export function parseBrokerName(brokerCluster: string): BrokerName | undefined {
 }
 
 /** What a member encodes in its broker's server name. That name is all that a broker reveals to a peer that it rejects. */
-export interface BrokerTitle {
+export interface ServerNameFields {
   readonly member: string;
   /** The clusters that the member's cluster replaces. */
   readonly ancestors: readonly Ancestor[];
@@ -49,14 +49,14 @@ export interface BrokerTitle {
   readonly etcdClusterId?: bigint | undefined;
 }
 
-export function formatServerName({ member, ancestors, etcdClusterId }: BrokerTitle): string {
+export function formatServerName({ member, ancestors, etcdClusterId }: ServerNameFields): string {
   return (
     member + ancestorsTag(ancestors) + (etcdClusterId === undefined ? "" : `.etcd-${hexId(etcdClusterId)}.`)
   );
 }
 
 /** The reverse of {@link formatServerName}, for the name as a broker reports it. */
-export function parseServerName(serverName: string): BrokerTitle {
+export function parseServerName(serverName: string): ServerNameFields {
   const etcdId = LAST_ETCD_TAG.exec(serverName)?.[1];
   return {
     member: unescape(serverName.replace(TAGS, "")),

@@ -16,7 +16,7 @@ import {
 const TIMEOUT_MS = 1500;
 
 /** Asks a cluster for its members, on behalf of a process that is not a member yet. */
-export class ClusterView {
+export class MemberListClient {
   readonly #subjects: Subjects;
 
   constructor(
@@ -27,7 +27,7 @@ export class ClusterView {
   }
 
   /** Returns the member list, or `undefined` if no majority confirms it. While no gateway runs, it returns at once. */
-  async confirmed(): Promise<MemberList | undefined> {
+  async confirmedMembers(): Promise<MemberList | undefined> {
     const { cluster, transport } = this;
     if ((await this.#request(this.#subjects.api("cluster", "memberlist"))) === undefined) return undefined;
     const client = new QuorateClient({ cluster, timeoutMs: TIMEOUT_MS }, { transport });

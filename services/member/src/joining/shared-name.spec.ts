@@ -1,7 +1,7 @@
 import { VirtualTime } from "@quorate/base";
 import { randomClusterId } from "@quorate/member-folder";
 import { brokerClusterOf, parseBrokerName, formatServerName, parseServerName } from "./broker-names";
-import { OtherNameError, SharedName } from "./shared-name";
+import { OtherClusterNameError, ClusterNameNegotiation } from "./shared-name";
 
 /** Returns the name to which a member of the etcd cluster 7 goes over: at once, and after three seconds. */
 async function namesOf(own: string, peer: string, { clusterId = 7n, gaveUpPreferredName = false } = {}) {
@@ -11,7 +11,7 @@ async function namesOf(own: string, peer: string, { clusterId = 7n, gaveUpPrefer
     id: "broker",
     server: formatServerName({ member: "m2", ancestors: [], etcdClusterId: clusterId }),
   });
-  using name = new SharedName(
+  using name = new ClusterNameNegotiation(
     { cluster: own, clusterId: 7n, peerUrls: ["http://m2:2380"], gaveUpPreferredName },
     { serverInfos: { read: () => serverInfo }, clock },
   );
@@ -21,7 +21,7 @@ async function namesOf(own: string, peer: string, { clusterId = 7n, gaveUpPrefer
     try {
       return (name.check(), own);
     } catch (error) {
-      return (error as OtherNameError).cluster;
+      return (error as OtherClusterNameError).cluster;
     }
   });
 }

@@ -4,7 +4,7 @@ import { MEMBER_OPTIONS } from "../options/member-option-definitions";
 import { parseBrokerName, parseServerName } from "./broker-names";
 
 /** The other members of a takeover use another cluster name. This member must start again with that name. */
-export class OtherNameError extends Error {
+export class OtherClusterNameError extends Error {
   override readonly name = "OtherNameError";
 
   constructor(
@@ -16,7 +16,7 @@ export class OtherNameError extends Error {
   }
 }
 
-export interface SharedNameOptions {
+export interface ClusterNameNegotiationOptions {
   readonly cluster: string;
   /** The id of the etcd cluster. */
   readonly clusterId: bigint;
@@ -31,13 +31,13 @@ const PAUSE_MS = 200;
 const NAME_FINAL_AFTER_MS = 3000;
 
 /** Brings the members of a takeover under one cluster name. The members of an etcd may have different tokens, but only brokers with the same name connect. So all adopt the name that sorts first. This only connects them: the final name is decided by their ballot. */
-export class SharedName implements Disposable {
+export class ClusterNameNegotiation implements Disposable {
   /** The cluster names of peers that differ from this member's, by peer URL. */
   readonly #otherNames = new Map<string, { readonly cluster: string; readonly since: number }>();
   #isDisposed = false;
 
   constructor(
-    private readonly options: SharedNameOptions,
+    private readonly options: ClusterNameNegotiationOptions,
     private readonly dependencies: { readonly serverInfos: Pick<ServerInfoReader, "read">; readonly clock: Clock },
   ) {
     for (const url of options.peerUrls) void this.#pollPeer(url);
@@ -55,9 +55,9 @@ export class SharedName implements Disposable {
     );
     const [first] = otherNames;
     if (first !== undefined && !gaveUpPreferredName && comesFirst(first.cluster, own))
-      throw new OtherNameError(first.cluster);
+      throw new OtherClusterNameError(first.cluster);
     const lasting = otherNames.find(({ since }) => this.dependencies.clock.now() - since >= NAME_FINAL_AFTER_MS);
-    if (lasting !== undefined) throw new OtherNameError(lasting.cluster, !comesFirst(lasting.cluster, own));
+    if (lasting !== undefined) throw new OtherClusterNameError(lasting.cluster, !comesFirst(lasting.cluster, own));
   }
 
   async #pollPeer(url: string): Promise<void> {

@@ -18,11 +18,11 @@ export function memberFlagsOf(options: MemberOptions): Flags {
     (options.initialCluster ?? options.givenCluster) === undefined && flags.peerUrls.every(isLocalUrl);
   return {
     ...flags,
-    givenCluster: options.givenCluster,
+    explicitCluster: options.givenCluster,
     movedFrom: options.movedFrom,
-    givenPeers: settings.givenPeers,
+    seedPeerUrls: settings.givenPeers,
     hasOwnBroker,
-    callWaitMs: hasOwnBroker ? Math.max(flags.callWaitMs, isSolitary ? 0 : CALL_WAIT_MS) : 0,
+    incomingWaitMs: hasOwnBroker ? Math.max(flags.incomingWaitMs, isSolitary ? 0 : CALL_WAIT_MS) : 0,
     brokerClusterName: brokerClusterOf,
   };
 }

@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock } from "@quorate/base";
-import { Callers, ServerInfoReader } from "@quorate/broker";
+import { ClusterNameListener, ServerInfoReader } from "@quorate/broker";
 import {
   NO_RECORD,
   retirementIn,
@@ -10,9 +10,9 @@ import {
   type Flags,
   type DiskState,
   type MemberRecord,
-  type Network,
+  type BrokerNetwork,
   type QuarantinedPart,
-  type Question,
+  type HostQuery,
   type SideReport,
   type Step,
   type TakeoverOutcome,
@@ -22,16 +22,16 @@ import { deriveLineageMark } from "@quorate/lineage";
 import {
   readAnchor,
   changeRecord,
-  hasBegun,
+  hasActiveLog,
   hasInPlaceIntent,
   readNodeDirectory,
   formerNodeDirectories,
-  freeFormerName,
+  nextFormerName,
   moveInto,
   randomClusterId,
   etcdDirectory,
-  givenDirectory,
-  INSIDE_ETCD,
+  configuredDataDir,
+  TAKEOVER_SUBDIRECTORY,
   MEMBER_FILE,
   readMember,
   writeMember,
@@ -39,15 +39,15 @@ import {
   writeMemberRecord,
   resolveMemberDirectory,
   readRecord,
-  STAGED_DATA,
+  STAGED_DATA_DIRECTORY,
 } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
 import {
   NodeHost,
   readExpectedVoters,
-  type GivenNodeOptions,
+  type ParsedNodeOptions,
   type PeerAccess,
-  type WatchedHost,
+  type RunningMemberHost,
 } from "@quorate/raft-node";
 import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
@@ -60,8 +60,8 @@ import { checkOwnAddresses } from "../check/addresses";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import { replaceNodeDirectory } from "../folder/replace-node-directory";
 import { parseBrokerName, parseSideReport, encodeSideReport, cloneNameOf } from "../joining/broker-names";
-import { ClusterView } from "../joining/cluster-view";
-import { OtherNameError, SharedName } from "../joining/shared-name";
+import { MemberListClient } from "../joining/cluster-view";
+import { OtherClusterNameError, ClusterNameNegotiation } from "../joining/shared-name";
 import type { MemberOptions, ParsedMemberOptions } from "../options/member-options";
 import { finishRestoreIntent, hasRestoreIntent, hasRestoreIntentAsync } from "../recovery/recovery-order";
 import { encodeRetiredCopy, RETIRED_COPY } from "../recovery/retired-copy";
@@ -84,7 +84,7 @@ export interface MemberHostDependencies {
 }
 
 /** Adds to the host of a raft-node what only `quorate member` has: a broker of its own, and a data directory in the layout of etcd. */
-export class MemberHost extends NodeHost implements WatchedHost {
+export class MemberHost extends NodeHost implements RunningMemberHost {
   /** `undefined` with `--nats-url`. */
   broker: MemberBroker | undefined;
   readonly probes = new StartProbes();
@@ -95,7 +95,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   /** Device and inode of the broker's credentials file. They change if a volume is mounted over the data directory later. */
   #credentialsFileId: string | undefined;
   #natsPorts: NatsPorts | undefined;
-  #callerListener: Callers | undefined;
+  #callerListener: ClusterNameListener | undefined;
   #etcd: EtcdDirectory | undefined;
   /** A broker connection with the role `client`, for requests to the gateways of other members. */
   #client: Transport | undefined;
@@ -104,20 +104,20 @@ export class MemberHost extends NodeHost implements WatchedHost {
   #retiredDataTransport: Transport | undefined;
 
   constructor(
-    public given: MemberOptions,
+    public memberOptions: MemberOptions,
     private readonly dependencies: MemberHostDependencies,
   ) {
-    super(nodeOptionsOf(given, memberSettingsOf(given)), { logger: dependencies.logger });
-    this.#flags = memberFlagsOf(given);
-    this.#serverInfoProber = new ServerInfoProber(given, () => this.broker?.id);
+    super(nodeOptionsOf(memberOptions, memberSettingsOf(memberOptions)), { logger: dependencies.logger });
+    this.#flags = memberFlagsOf(memberOptions);
+    this.#serverInfoProber = new ServerInfoProber(memberOptions, () => this.broker?.id);
   }
 
   get settings(): MemberSettings {
-    return memberSettingsOf(this.given);
+    return memberSettingsOf(this.memberOptions);
   }
 
-  override get options(): GivenNodeOptions {
-    return nodeOptionsOf(this.given, this.settings);
+  override get options(): ParsedNodeOptions {
+    return nodeOptionsOf(this.memberOptions, this.settings);
   }
 
   /** The directories of raft-nodes that were quarantined in the directory. */
@@ -145,7 +145,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     if (this.#etcd === undefined || this.#hasOwnData()) return directory;
     const { memberId, clusterId, members } = this.#etcd;
     const peers = members.all.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
-    const cluster = readTakeover(dataDir)?.acceptor.chosen?.cluster ?? this.given.cluster;
+    const cluster = readTakeover(dataDir)?.acceptor.chosen?.cluster ?? this.memberOptions.cluster;
     return { ...directory, etcd: { memberId, clusterId, cluster, peers } };
   }
 
@@ -153,9 +153,9 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return { ...super.generateRandomValues(), clusterId: { renamed: randomClusterId(false), separated: randomClusterId(true) } };
   }
 
-  override async query(question: Question): Promise<Partial<QueryResponses>> {
+  override async query(question: HostQuery): Promise<Partial<QueryResponses>> {
     if (question.about === "members")
-      return { members: (await (await this.#memberListClient()).confirmed()) ?? "unconfirmed" };
+      return { members: (await (await this.#memberListClient()).confirmedMembers()) ?? "unconfirmed" };
     if (question.about === "callers") return { callers: this.callers(), sideReports: this.#sideReports() };
     if (question.about === "notices") await this.#serveRetiredData();
     if (question.about !== "greetings") {
@@ -164,15 +164,15 @@ export class MemberHost extends NodeHost implements WatchedHost {
       return responses;
     }
     const { urls, purpose, waitsFor } = question;
-    if (purpose === "check") return { serverInfos: await this.#serverInfoProber.lately(urls) };
+    if (purpose === "check") return { serverInfos: await this.#serverInfoProber.probeCached(urls) };
     if (purpose === "join" && this.#callerListener === undefined) {
-      this.#callerListener = new Callers();
-      await this.#callerListener.listen(this.given, this.dependencies.logger);
+      this.#callerListener = new ClusterNameListener();
+      await this.#callerListener.listen(this.memberOptions, this.dependencies.logger);
     }
     return { serverInfos: await this.#serverInfoProber.probe(urls, purpose, waitsFor) };
   }
 
-  override get givenDir(): string {
+  override get dataDirOption(): string {
     return this.#root;
   }
 
@@ -181,7 +181,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   }
 
   callers(): QueryResponses["callers"] {
-    const names = [this.#callerListener?.cluster ?? "", ...(this.broker?.keptOut() ?? [])];
+    const names = [this.#callerListener?.cluster ?? "", ...(this.broker?.refusedClusters() ?? [])];
     return names
       .flatMap((name) => parseBrokerName(name) ?? [])
       .filter((name) => name.brokerCluster !== this.network?.brokerCluster);
@@ -191,15 +191,15 @@ export class MemberHost extends NodeHost implements WatchedHost {
     peerUrls: readonly string[],
     connected: readonly string[] = [],
   ): Promise<Pick<QueryResponses, "serverInfos" | "callers" | "sideReports">> {
-    const urls = this.broker === undefined ? [] : [...peerUrls, ...this.#flags.givenPeers];
+    const urls = this.broker === undefined ? [] : [...peerUrls, ...this.#flags.seedPeerUrls];
     return {
-      serverInfos: await this.#serverInfoProber.watch(urls, connected, this.network?.brokerCluster),
+      serverInfos: await this.#serverInfoProber.probeUnlessConnected(urls, connected, this.network?.brokerCluster),
       callers: this.callers(),
       sideReports: this.#sideReports(),
     };
   }
 
-  call(peerUrls: readonly string[]): void {
+  connectToPeers(peerUrls: readonly string[]): void {
     this.broker?.connect(peerUrls);
   }
 
@@ -207,12 +207,12 @@ export class MemberHost extends NodeHost implements WatchedHost {
     this.#serverInfoProber.knock(peerUrl, cloneNameOf(this.network!.brokerCluster));
   }
 
-  tell(peerUrl: string, report: SideReport): void {
+  sendSideReport(peerUrl: string, report: SideReport): void {
     if (this.broker !== undefined) this.#serverInfoProber.knock(peerUrl, encodeSideReport(report));
   }
 
   isCalledByClone(): boolean {
-    return this.broker?.keptOut().includes(cloneNameOf(this.network!.brokerCluster)) === true;
+    return this.broker?.refusedClusters().includes(cloneNameOf(this.network!.brokerCluster)) === true;
   }
 
   override async finish(work: UnfinishedWork): Promise<void> {
@@ -223,11 +223,11 @@ export class MemberHost extends NodeHost implements WatchedHost {
       this.#ownData = undefined;
       return await this.finishInPlaceRecovery(this.#detectedNodeDir);
     }
-    if (work !== "settling") this.probes.open("the member is restoring data", this.given.listenMetricsUrls);
+    if (work !== "settling") this.probes.open("the member is restoring data", this.memberOptions.listenMetricsUrls);
     // The broker keeps running, because the other initial members may not have learned of the agreement yet.
     if (work === "initial-backup") {
       const { dataDir, nodeDir } = this.settings;
-      const staged = join(dataDir, STAGED_DATA);
+      const staged = join(dataDir, STAGED_DATA_DIRECTORY);
       if (await this.stageBackup(staged)) await replaceNodeDirectory(nodeDir, staged, logger);
       return;
     }
@@ -236,18 +236,18 @@ export class MemberHost extends NodeHost implements WatchedHost {
     await (work === "recovery-by-restore" ? finishRestoreIntent(this.#root, logger) : this.#settle());
   }
 
-  override async connect(network: Network): Promise<void> {
+  override async connect(network: BrokerNetwork): Promise<void> {
     await this.#disconnect();
-    this.given = { ...this.given, cluster: network.cluster };
-    if (this.given.natsUrl === undefined) {
+    this.memberOptions = { ...this.memberOptions, cluster: network.cluster };
+    if (this.memberOptions.natsUrl === undefined) {
       const { settings } = this;
       const etcdId =
         settings.dataDir === this.#root ? undefined : (this.#etcd ?? readMember(settings.dataDir))?.clusterId;
       const isTakingOver = etcdId !== undefined && network.brokerCluster === network.cluster;
       const serverNameFields = { ancestors: network.ancestors, etcdClusterId: isTakingOver ? etcdId : undefined };
-      const options = { ...this.given, brokerCluster: network.brokerCluster };
+      const options = { ...this.memberOptions, brokerCluster: network.brokerCluster };
       const peers = network.peers.filter(isUsableUrl);
-      const avoided = network.avoided;
+      const avoided = network.blockedUrls;
       this.broker = await startMemberBroker(options, {
         ...this.dependencies,
         settings,
@@ -270,9 +270,9 @@ export class MemberHost extends NodeHost implements WatchedHost {
     if (part !== "member") return await super.quarantine(part);
     await this.#disconnect();
     this.#isSettled = false;
-    const quarantineDirectory = join(this.#root, freeFormerName(this.#root));
+    const quarantineDirectory = join(this.#root, nextFormerName(this.#root));
     // `member` goes first. After a crash, the next start finds it gone, and quarantines the rest.
-    moveInto(quarantineDirectory, this.#root, ["member", INSIDE_ETCD, MEMBER_FILE]);
+    moveInto(quarantineDirectory, this.#root, ["member", TAKEOVER_SUBDIRECTORY, MEMBER_FILE]);
     return quarantineDirectory;
   }
 
@@ -283,14 +283,14 @@ export class MemberHost extends NodeHost implements WatchedHost {
     const { name, cluster, clusterId } = identity;
     const { dataDir, nodeDir } = this.settings;
     const { logger } = this.dependencies;
-    this.probes.open("the member is taking over the data of etcd", this.given.listenMetricsUrls);
+    this.probes.open("the member is taking over the data of etcd", this.memberOptions.listenMetricsUrls);
     const isAlone = identity.forced !== undefined;
     const peerUrls = this.broker === undefined ? [] : identity.peers.filter(isUsableUrl);
-    using nameNegotiation = new SharedName(
+    using nameNegotiation = new ClusterNameNegotiation(
       { cluster, clusterId, peerUrls, gaveUpPreferredName },
-      { serverInfos: new ServerInfoReader(this.given, peerUrls), clock: systemClock },
+      { serverInfos: new ServerInfoReader(this.memberOptions, peerUrls), clock: systemClock },
     );
-    const { electionTimeout: electionTimeoutMs, keepRevisions } = this.given;
+    const { electionTimeout: electionTimeoutMs, keepRevisions } = this.memberOptions;
     const takeover = new Takeover(
       { name, cluster, directory: this.#etcd!, dataDir, nodeDir, electionTimeoutMs, isAlone, keepRevisions },
       {
@@ -303,7 +303,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
           subjects: this.#subjects,
         }),
         connectAsNode: () => this.logIn(),
-        begun: async (hasRun) => {
+        storeIdentity: async (hasRun) => {
           const chosen = readTakeover(dataDir)?.acceptor.chosen;
           if (chosen !== undefined)
             changeRecord(nodeDir, (record) => ({
@@ -318,7 +318,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
       await takeover.run();
       return { kind: "done" };
     } catch (error) {
-      if (!(error instanceof OtherNameError)) throw error;
+      if (!(error instanceof OtherClusterNameError)) throw error;
       logger.info(
         "the members have different tokens, so this member takes the cluster name of another member",
         {
@@ -338,7 +338,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     this.#client = undefined;
   }
 
-  protected override store(record: MemberRecord): Promise<void> {
+  protected override storeRecord(record: MemberRecord): Promise<void> {
     return writeMemberRecord(this.#root, record);
   }
 
@@ -348,7 +348,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
 
   /** `--data-dir`. After a takeover, the member's own directory is inside it. */
   get #root(): string {
-    return givenDirectory(this.given);
+    return configuredDataDir(this.memberOptions);
   }
 
   /** The raft-node's directory. Unlike `settings.nodeDir`, it is known before the data directory is settled. */
@@ -365,17 +365,17 @@ export class MemberHost extends NodeHost implements WatchedHost {
   }
 
   #sideReports(): SideReport[] {
-    return (this.broker?.keptOut() ?? []).flatMap((name) => parseSideReport(name) ?? []);
+    return (this.broker?.refusedClusters() ?? []).flatMap((name) => parseSideReport(name) ?? []);
   }
 
   get #subjects(): Subjects {
-    return new Subjects(parseClusterName(this.given.cluster));
+    return new Subjects(parseClusterName(this.memberOptions.cluster));
   }
 
   /** Adapts the data directory if an operator has replaced or removed `member/`. Then parses the options again, because some depend on the data. */
   async #settle(): Promise<void> {
     const { logger, parse } = this.dependencies;
-    await settleDirectory({ ...this.given, directory: this.#root }, { logger });
+    await settleDirectory({ ...this.memberOptions, directory: this.#root }, { logger });
     const { options, warnings, choosesNatsPort } = parse();
     if (!this.#hasWarned) for (const warning of warnings) logger.warn(warning);
     this.#hasWarned = true;
@@ -383,11 +383,11 @@ export class MemberHost extends NodeHost implements WatchedHost {
     this.#natsPorts = new NatsPorts(memberSettingsOf(options).dataDir);
     const access =
       options.natsUrl === undefined ? await this.#natsPorts.choose(options, choosesNatsPort) : {};
-    this.given = { ...options, ...access };
-    this.#flags = memberFlagsOf(this.given);
-    this.#serverInfoProber = new ServerInfoProber(this.given, () => this.broker?.id);
+    this.memberOptions = { ...options, ...access };
+    this.#flags = memberFlagsOf(this.memberOptions);
+    this.#serverInfoProber = new ServerInfoProber(this.memberOptions, () => this.broker?.id);
     await this.probes.close();
-    await checkOwnAddresses(this.given);
+    await checkOwnAddresses(this.memberOptions);
     const directory = this.#hasOwnData() ? undefined : etcdDirectory(options);
     this.#etcd = directory === undefined ? undefined : readEtcdDirectory({ directory, walDir: options.walDir });
     if (directory !== undefined) tryMarkTakeover(directory, { logger });
@@ -410,7 +410,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   #hasOwnData(): boolean {
     const { dataDir, nodeDir } = this.settings;
     const stored = readMember(dataDir);
-    return stored !== undefined && (stored.hasRun || hasBegun(nodeDir));
+    return stored !== undefined && (stored.hasRun || hasActiveLog(nodeDir));
   }
 
   #readCredentialsFileId(): string {
@@ -430,15 +430,15 @@ export class MemberHost extends NodeHost implements WatchedHost {
     this.#callerListener = undefined;
   }
 
-  async #memberListClient(): Promise<ClusterView> {
+  async #memberListClient(): Promise<MemberListClient> {
     this.#client ??= await this.#connectAs("client");
-    return new ClusterView(parseClusterName(this.given.cluster), this.#client);
+    return new MemberListClient(parseClusterName(this.memberOptions.cluster), this.#client);
   }
 
   #connectAs(role: "client" | "node"): Promise<Transport> {
     const { natsUrl, brokerCredentials } = this.settings;
-    const { login, ...access } = brokerAccess({ ...this.given, natsUrl, brokerCredentials });
-    const { inboxPrefix, acceptsReply } = brokerUserOptions(parseClusterName(this.given.cluster), {
+    const { login, ...access } = brokerAccess({ ...this.memberOptions, natsUrl, brokerCredentials });
+    const { inboxPrefix, acceptsReply } = brokerUserOptions(parseClusterName(this.memberOptions.cluster), {
       roles: [role],
       user: login,
     });
@@ -446,8 +446,8 @@ export class MemberHost extends NodeHost implements WatchedHost {
     const probe = this.#subjects.bootstrap(0n);
     const needs = { publish: [probe], subscribe: [], probes: [probe] };
     return connectWithRetry(
-      { ...access, inboxPrefix, acceptsReply, name: `quorate member ${this.given.name} start`, needs },
-      { waitMs: this.given.brokerWaitMs, logger: this.dependencies.logger },
+      { ...access, inboxPrefix, acceptsReply, name: `quorate member ${this.memberOptions.name} start`, needs },
+      { waitMs: this.memberOptions.brokerWaitMs, logger: this.dependencies.logger },
       { clock: systemClock },
     );
   }

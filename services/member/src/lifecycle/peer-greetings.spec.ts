@@ -22,7 +22,7 @@ class WatchedPeer implements Disposable {
   async look({ isConnected = true } = {}): Promise<string | undefined> {
     if (!this.#server.listening) await once(this.#server, "listening");
     const url = `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
-    const [heard] = await this.#serverInfos.watch([url], isConnected ? [url] : [], "c");
+    const [heard] = await this.#serverInfos.probeUnlessConnected([url], isConnected ? [url] : [], "c");
     this.clock.advance(10_000);
     return heard !== undefined && "brokerCluster" in heard ? heard.brokerCluster : undefined;
   }

@@ -64,7 +64,7 @@ export class ServerInfoProber {
    * @param connected The peer URLs of the members that have just responded over the open connections.
    * @param brokerCluster The cluster name of this member's broker. Server info with another name is never reused.
    */
-  async watch(
+  async probeUnlessConnected(
     urls: readonly string[],
     connected: readonly string[],
     brokerCluster: string | undefined,
@@ -90,11 +90,11 @@ export class ServerInfoProber {
 
   /** See {@link ServerInfoReader.knock}. */
   knock(url: string, cluster: string): void {
-    new ServerInfoReader(this.options, [url], { isShortLived: true }).knock(url, cluster, GRACE_MS);
+    new ServerInfoReader(this.options, [url], { isShortLived: true }).announceCluster(url, cluster, GRACE_MS);
   }
 
   /** Probes like a check, but only the first call waits. Later calls return the last results, and refresh them in the background. So a peer whose machine is off doesn't slow down a member that polls. */
-  async lately(urls: readonly string[]): Promise<ProbeResults> {
+  async probeCached(urls: readonly string[]): Promise<ProbeResults> {
     const last = this.#last;
     const nextAt = (): number => this.clock.now() + REFRESH_MS;
     if (last?.urls !== urls.join()) {
@@ -147,7 +147,7 @@ async function probePeer(
   // The third cause, a broker that doesn't listen yet, is ruled out at the other end: see `PeerRelay.accept`.
   const serverInfo =
     purpose === "join" && "code" in first && first.code === "turned-away" ? await readInfo() : first;
-  const permanentFailure = (problem: string): ServerInfoFailure => ({ url, problem, isFinal: true });
+  const permanentFailure = (problem: string): ServerInfoFailure => ({ url, problem, isPermanent: true });
   if ("server" in serverInfo) {
     const { member, ancestors } = parseServerName(serverInfo.server);
     if (serverInfo.isForClients) return permanentFailure(`this is a broker's address for applications. ${PEER_URL_HINT}`);
@@ -167,5 +167,5 @@ async function probePeer(
       `it refuses this member's certificate (${reason}). --peer-cert-file needs one from the CA of the members, for this machine's address`,
     );
   if (code.startsWith("ERR_SSL_")) return permanentFailure(`it doesn't speak TLS (${reason}). ${PEER_URL_HINT}`);
-  return { url, problem: reason, isFinal: false };
+  return { url, problem: reason, isPermanent: false };
 }

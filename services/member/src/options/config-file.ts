@@ -1,7 +1,7 @@
-import { editedText, detectFileKind, pushAll, messageOf } from "@quorate/base";
+import { decodeTextFile, detectFileKind, pushAll, messageOf } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import { ConfigurationError } from "@quorate/options";
-import { plainName, type GivenFlag } from "./etcd-flags";
+import { withoutExperimentalPrefix, type GivenFlag } from "./etcd-flags";
 import { etcdFlag } from "./etcd-flag-table";
 import type { IgnoredSetting } from "./ignored-settings";
 import { isSettings, parseYamlSettings, type Setting, type Settings, type SingleValue } from "./yaml-settings";
@@ -40,7 +40,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 const SECURITY_GROUP = /transport|security/;
 
 export interface ConfigurationFile {
-  readonly given: readonly GivenFlag[];
+  readonly flags: readonly GivenFlag[];
   /** Settings that no flag has, or that stand in a later document of the file. */
   readonly ignored: readonly IgnoredSetting[];
 }
@@ -80,7 +80,7 @@ export function readConfigFile(path: string, isFlag: (name: string) => boolean):
       }
     }
   }
-  return { given: flags, ignored };
+  return { flags, ignored };
 }
 
 function readDocuments(path: string): Settings[] {
@@ -89,7 +89,7 @@ function readDocuments(path: string): Settings[] {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     const bytes = readSmallFile(path);
     kind = detectFileKind(bytes);
-    if (kind === undefined) return parseYamlSettings(editedText(bytes));
+    if (kind === undefined) return parseYamlSettings(decodeTextFile(bytes));
   } catch (error) {
     throw configFileError(
       path,
@@ -105,7 +105,7 @@ function flattenSettings(path: string, document: Settings): FileSetting[] {
     if (setting === undefined) return [];
     const isGroup = Object.hasOwn(GROUPS, name);
     const isForSecurity = SECURITY_GROUP.test(name) && isSettings(setting);
-    if (!isGroup && !isForSecurity) return [{ source: name, flag: plainName(name), setting }];
+    if (!isGroup && !isForSecurity) return [{ source: name, flag: withoutExperimentalPrefix(name), setting }];
     if (!isSettings(setting)) throw configFileError(path, `${name} needs names and their values`);
     const flags = new Map(Object.entries(GROUPS[name] ?? {}));
     return [...setting].flatMap(([inner, innerSetting]): FileSetting[] => {
@@ -156,5 +156,5 @@ function formatSingleValue(name: string, { value, text }: SingleValue): string {
 }
 
 function configFileError(path: string, allowed: string, mayBeTransient = false): ConfigurationError {
-  return new ConfigurationError([{ source: `--config-file ${path}`, given: undefined, allowed, mayPass: mayBeTransient }]);
+  return new ConfigurationError([{ source: `--config-file ${path}`, given: undefined, allowed, isTransient: mayBeTransient }]);
 }

@@ -90,5 +90,5 @@ function queryDns(services: readonly string[], hosts: readonly string[]): DnsRes
 }
 
 function discoveryError(domain: string, why: string): ConfigurationError {
-  return new ConfigurationError([{ source: "--discovery-srv", given: domain, allowed: why, mayPass: true }]);
+  return new ConfigurationError([{ source: "--discovery-srv", given: domain, allowed: why, isTransient: true }]);
 }

@@ -16,7 +16,7 @@ export type FlagEffect =
       /** Values that ask for nothing, in lower case. With them, the flag is ignored. */
       readonly harmless: readonly string[];
       /** The flag only counts for a member without data. */
-      readonly onlyNew?: true;
+      readonly onlyWithoutData?: true;
     };
 
 export interface EtcdFlag {
@@ -38,7 +38,7 @@ function refused(value: FlagKind, why: string, harmless: readonly string[]): Etc
 
 function discovery(value: FlagKind): EtcdFlag {
   const why = "name all initial members in --initial-cluster, or use --discovery-srv";
-  return { value, effect: { kind: "refused", why, harmless: [], onlyNew: true } };
+  return { value, effect: { kind: "refused", why, harmless: [], onlyWithoutData: true } };
 }
 
 const NO_DISCOVERY = "it is only for a discovery service, which a member doesn't use";

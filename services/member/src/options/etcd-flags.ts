@@ -64,7 +64,7 @@ function normalizeList(text: string): string {
 const FEATURE_GATE_FLAGS: Readonly<Record<string, string | undefined>> = { InitialCorruptCheck: "initial-corrupt-check" };
 
 /** Removes the prefix that many flags had in some version of etcd. */
-export function plainName(name: string): string {
+export function withoutExperimentalPrefix(name: string): string {
   return name.replace(/^experimental-/, "");
 }
 
@@ -83,7 +83,7 @@ export function flagsOfArguments(
   for (let index = 0; index < argv.length; index += 1) {
     const arg = argv[index]!;
     const [, written = "", inline] = /^--?([a-z][a-z0-9.-]*)(?:=(.*))?$/s.exec(arg) ?? [];
-    const name = plainName(written);
+    const name = withoutExperimentalPrefix(written);
     if (written === "" || /^(?:help|h|version|no-.*)$/.test(name)) {
       rest.push(arg);
       continue;
@@ -119,7 +119,7 @@ export function flagsOfEnvironment(
   const unknown: string[] = [];
   for (const [source, value] of Object.entries(env)) {
     if (!source.startsWith("ETCD_") || !value || source === "ETCD_CONFIG_FILE") continue;
-    const name = plainName(source.slice("ETCD_".length).toLowerCase().replaceAll("_", "-"));
+    const name = withoutExperimentalPrefix(source.slice("ETCD_".length).toLowerCase().replaceAll("_", "-"));
     if (isFlag(name)) given.push({ source, name, value });
     else unknown.push(source);
   }
@@ -200,7 +200,7 @@ function classifyUnsupportedFlag(
 ): { readonly kind: "ignored" | "refused" | "void"; readonly text: string } {
   if (effect.kind === "ignored")
     return { kind: value === String(effect.always) ? "void" : "ignored", text: effect.why };
-  if (effect.onlyNew && hasData) return { kind: "ignored", text: "this member has data already" };
+  if (effect.onlyWithoutData && hasData) return { kind: "ignored", text: "this member has data already" };
   const isHarmless = effect.harmless.includes(value.toLowerCase());
   return { kind: isHarmless ? "ignored" : "refused", text: effect.why };
 }

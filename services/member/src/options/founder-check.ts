@@ -1,6 +1,6 @@
 import { parseInitialCluster } from "@quorate/member-folder";
 import type { OptionsOf } from "@quorate/options";
-import { checkLeftOut } from "@quorate/raft-node";
+import { checkOmittedMembers } from "@quorate/raft-node";
 import { MEMBER_OPTIONS } from "./member-option-definitions";
 
 type InitialMemberOptions = Pick<GivenOptions, "name" | "listenPeerUrls"> & Partial<GivenOptions>;
@@ -15,7 +15,7 @@ type GivenOptions = OptionsOf<typeof MEMBER_OPTIONS>;
 export function checkInitialMembers(options: InitialMemberOptions, hasData: boolean): string[] {
   if (hasData) return [];
   const { name, initialCluster } = options;
-  const problems = checkLeftOut(options.initialClusterWithout, parseInitialCluster(initialCluster ?? ""));
+  const problems = checkOmittedMembers(options.initialClusterWithout, parseInitialCluster(initialCluster ?? ""));
   if (options.join !== undefined && (initialCluster ?? options.discoverySrv) !== undefined)
     return ["--join takes the place of --initial-cluster and --discovery-srv: give only one of them"];
   if (initialCluster === undefined) return problems;

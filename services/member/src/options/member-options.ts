@@ -169,7 +169,7 @@ export function parseMemberOptions(
     refuseUnmet(obsoleteCaFlags.filter(keepFlag), [...etcdVariables, ...quorateVariables, ...commandLineFlags]);
     return resolveOptions([...etcdVariables, ...commandLineFlags].filter(keepFlag), commandLine.rest, env, warnings);
   }
-  const { given, ignored } = readConfigFile(file, isFlag);
+  const { flags: given, ignored } = readConfigFile(file, isFlag);
   const overridden = [...commandLineFlags, ...variables.given, ...quorateVariables]
     .filter(({ source }) => !VARIABLES_KEPT_WITH_FILE.includes(source))
     .map((flag) => ({

@@ -27,7 +27,7 @@ describe("the broker of a member", () => {
   ])("with %s admits %s", (flags, admits, hasEntrance, insecure) => {
     const { options } = parseMemberOptions(flags.split(" "), {});
     expect(options.natsAdmits).toBe(admits);
-    expect(options.natsEntranceUrl !== undefined).toBe(hasEntrance);
+    expect(options.natsProxyUrl !== undefined).toBe(hasEntrance);
     expect(natsWeaknesses(options).map(({ flag }) => flag)).toEqual(insecure);
   });
 

@@ -17,7 +17,7 @@ export interface NatsAccess {
   /** Address of the broker itself, without TLS. A member that starts may choose another port. */
   readonly listenNatsUrl: string;
   /** The address of this process's NATS proxy, which accepts applications for the broker. */
-  readonly natsEntranceUrl: string | undefined;
+  readonly natsProxyUrl: string | undefined;
   /** Who gets in. `off`: as `with-secret`, and at no address for applications. */
   readonly natsAdmits: "anybody" | "with-certificate" | "with-secret" | "off";
 }
@@ -39,24 +39,24 @@ export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
   const { listenNatsUrl: configuredUrl, natsClients } = settings;
   const needsCertificates = needsClientCertificates(settings);
   if (configuredUrl === "off")
-    return { listenNatsUrl: NATS_URL_DEFAULT, natsEntranceUrl: undefined, natsAdmits: "off" };
+    return { listenNatsUrl: NATS_URL_DEFAULT, natsProxyUrl: undefined, natsAdmits: "off" };
   if (configuredUrl !== undefined && isEncryptedUrl(configuredUrl)) {
     const withoutSecret = needsCertificates ? "with-certificate" : "anybody";
     const natsAdmits = natsClients === undefined ? withoutSecret : "with-secret";
-    return { listenNatsUrl: NATS_URL_DEFAULT, natsEntranceUrl: configuredUrl, natsAdmits };
+    return { listenNatsUrl: NATS_URL_DEFAULT, natsProxyUrl: configuredUrl, natsAdmits };
   }
   const url = configuredUrl ?? NATS_URL_DEFAULT;
   // The broker itself would cut off an application that is slow or busy.
   if (natsClients !== undefined)
-    return { listenNatsUrl: url, natsEntranceUrl: url, natsAdmits: "with-secret" };
+    return { listenNatsUrl: url, natsProxyUrl: url, natsAdmits: "with-secret" };
   return configuredUrl === undefined && !admitsLocalUsers(settings)
-    ? { listenNatsUrl: url, natsEntranceUrl: undefined, natsAdmits: "with-secret" }
-    : { listenNatsUrl: url, natsEntranceUrl: url, natsAdmits: "anybody" };
+    ? { listenNatsUrl: url, natsProxyUrl: undefined, natsAdmits: "with-secret" }
+    : { listenNatsUrl: url, natsProxyUrl: url, natsAdmits: "anybody" };
 }
 
 /** Returns the address for applications, unless it is `off`. */
 export function applicationUrls(access: NatsAccess): readonly string[] {
-  return access.natsAdmits === "off" ? [] : [access.natsEntranceUrl ?? access.listenNatsUrl];
+  return access.natsAdmits === "off" ? [] : [access.natsProxyUrl ?? access.listenNatsUrl];
 }
 
 /** A choice of the operator that makes the broker weaker than the client port. */
@@ -69,7 +69,7 @@ export interface NatsWeakness {
 
 /** Lists the ways in which the broker is less protected than the client port. They count on loopback addresses too: every user of the machine reaches those. */
 export function natsWeaknesses(options: NatsAccess & NatsAccessSettings): NatsWeakness[] {
-  const { natsEntranceUrl: url, natsAdmits } = options;
+  const { natsProxyUrl: url, natsAdmits } = options;
   if (url === undefined || natsAdmits === "with-secret") return [];
   const weaknesses: NatsWeakness[] = [];
   if (natsAdmits === "anybody" && needsClientCertificates(options))

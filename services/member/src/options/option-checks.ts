@@ -1,6 +1,6 @@
 import { encryptsPlainUrls, usesGeneratedCertificates, type PeerOptions } from "@quorate/broker";
 import { parseInitialCluster } from "@quorate/member-folder";
-import { givenFlags, isEncryptedUrl } from "@quorate/options";
+import { listSetFlags, isEncryptedUrl } from "@quorate/options";
 
 interface PeerTlsOptions extends PeerOptions {
   /** The brokers run already, and have their own settings. */
@@ -20,7 +20,7 @@ const RESTRICTIONS = [
 
 /** Checks the flags for TLS between members. @returns A sentence for each broken rule. */
 export function checkPeerTls(options: PeerTlsOptions): string[] {
-  const given = givenFlags(options, RESTRICTIONS);
+  const given = listSetFlags(options, RESTRICTIONS);
   const why = given === "" ? undefined : whyNoCertificateIsChecked(options);
   const problems = why === undefined ? [] : [`${given} would have no effect: ${why}`];
   if (options.natsUrl !== undefined) return problems;

@@ -7,7 +7,7 @@ import { syncDirectory } from "@quorate/files";
 import { admittedIdOf, lineageOf, type MemberRecord } from "@quorate/lifecycle";
 import { ancestorsAfterRecovery, ANY_MARK, type Fork, type Lineage } from "@quorate/lineage";
 import {
-  existsSoon,
+  existsAsync,
   isLogInUse,
   openMemberCopy,
   restoreMembers,
@@ -18,10 +18,10 @@ import { StorageLockedError, HEX_ID, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 import {
   dataDirectoryHandle,
-  isPlacingData,
+  isInstallingStagedData,
   installStagedData,
   quarantineData,
-  STAGED_DATA,
+  STAGED_DATA_DIRECTORY,
   readRecord,
   moveInto,
   MEMBER_FILE,
@@ -70,7 +70,7 @@ export function hasRestoreIntent(directory: string): boolean {
 
 /** Like `hasRestoreIntent`, but a hanging disk doesn't block the thread. */
 export function hasRestoreIntentAsync(directory: string): Promise<boolean> {
-  return existsSoon(join(directory, INTENT_FILE));
+  return existsAsync(join(directory, INTENT_FILE));
 }
 
 export function readRestoreIntent(directory: string): RestoreRecoveryIntent | undefined {
@@ -96,7 +96,7 @@ interface RecoverySource extends Partial<Pick<Lineage, "mark" | "ancestors">> {
 }
 
 /** Makes the data of the new cluster beside the former ones, which don't change. */
-export async function stage(
+export async function stageRecovery(
   directory: string,
   intent: RestoreRecoveryIntent,
   state: Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "progress">,
@@ -212,7 +212,7 @@ export async function applyRestoreIntent(directory: string): Promise<"done" | "b
 
 async function stageOwnData(directory: string, nodeDir: string, intent: RestoreRecoveryIntent): Promise<void> {
   try {
-    await stageFrom(nodeDir, directory, intent);
+    await stageRecoveryFrom(nodeDir, directory, intent);
   } catch (error) {
     removeRestoreIntent(directory);
     throw error;
@@ -220,7 +220,7 @@ async function stageOwnData(directory: string, nodeDir: string, intent: RestoreR
 }
 
 /** Like {@link stageRecovery}, from the data in `nodeDir`, which no process may be using. */
-export async function stageFrom(
+export async function stageRecoveryFrom(
   nodeDir: string,
   directory: string,
   intent: RestoreRecoveryIntent,
@@ -229,7 +229,7 @@ export async function stageFrom(
   await using copy = await openMemberCopy(nodeDir, join(directory, SCRATCH_DIRECTORY));
   const backups = [{ kind: "full", chunks: copy.chunks() }] as const;
   const fork = { ...copy.last, revision: copy.committed.revision };
-  await stage(
+  await stageRecovery(
     directory,
     intent,
     { backups, revision: copy.position.revision },
@@ -241,9 +241,9 @@ export async function stageFrom(
 function swapInside(directory: string): void {
   if (existsSync(join(directory, STAGING_DIRECTORY))) {
     quarantineData(directory);
-    renameSync(join(directory, STAGING_DIRECTORY), join(directory, STAGED_DATA));
+    renameSync(join(directory, STAGING_DIRECTORY), join(directory, STAGED_DATA_DIRECTORY));
   }
-  if (existsSync(join(directory, STAGED_DATA)) || isPlacingData(directory)) installStagedData(directory);
+  if (existsSync(join(directory, STAGED_DATA_DIRECTORY)) || isInstallingStagedData(directory)) installStagedData(directory);
 }
 
 function swap({ directory, nodeDir }: DataDirectoryHandle, quarantineName: string): void {

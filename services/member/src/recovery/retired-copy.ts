@@ -1,5 +1,5 @@
 import { invariant, decodeUtf8, utf8 } from "@quorate/base";
-import { ACTIVE_RECORD, type FoundData, type OwnData, type MemberRecord } from "@quorate/lifecycle";
+import { ACTIVE_RECORD, type SurveyedCopy, type OwnData, type MemberRecord } from "@quorate/lifecycle";
 import { FLAT_RETIREMENT, LINEAGE, retirementOf } from "@quorate/member-folder";
 import { jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
@@ -29,7 +29,7 @@ export function encodeRetiredCopy(
 }
 
 /** @throws The response is malformed. */
-export function decodeRetiredCopy(payload: Uint8Array): Pick<FoundData, "last" | "committed" | "revision"> & {
+export function decodeRetiredCopy(payload: Uint8Array): Pick<SurveyedCopy, "last" | "committed" | "revision"> & {
   readonly record: MemberRecord;
   readonly clusterId: bigint;
 } {

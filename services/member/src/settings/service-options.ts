@@ -12,7 +12,7 @@ import {
   type OptionsOf,
 } from "@quorate/options";
 import type { MemberId } from "@quorate/raft";
-import { NODE_SETTINGS, parseStoreOptions, type GivenNodeOptions } from "@quorate/raft-node";
+import { NODE_SETTINGS, parseStoreOptions, type ParsedNodeOptions } from "@quorate/raft-node";
 import type { DirectHosts } from "@quorate/service";
 import { FANOUT_SETTINGS, type FanoutProcessOptions } from "@quorate/watch-fanout";
 import { encryptsPlainUrls } from "@quorate/broker";
@@ -20,7 +20,7 @@ import { hasSelfSignedFiles } from "@quorate/tls";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import {
   memberDirectory,
-  givenDirectory,
+  configuredDataDir,
   withInitialMemberIds,
   parseInitialCluster,
   type InitialMemberIdentity,
@@ -78,13 +78,13 @@ function toConnectableUrl(url: string): string {
  * use until it expires, unless this member has its own already. A new one is never made among the files of etcd.
  */
 export function autoTlsDirectoryOf(options: MemberOptions): string {
-  const etcdCertDirectory = join(givenDirectory(options), "fixtures", "client");
+  const etcdCertDirectory = join(configuredDataDir(options), "fixtures", "client");
   const ownCertDirectory = join(memberDirectory(options), "fixtures", "client");
   // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start
   return !existsSync(join(ownCertDirectory, "cert.pem")) && hasSelfSignedFiles(etcdCertDirectory) ? etcdCertDirectory : ownCertDirectory;
 }
 
-export function nodeOptionsOf(options: MemberOptions, settings: MemberSettings): GivenNodeOptions {
+export function nodeOptionsOf(options: MemberOptions, settings: MemberSettings): ParsedNodeOptions {
   const initialMembers = settings.initialMembers.map((initialMember) => ({ ...initialMember, id: initialMember.id as MemberId }));
   return {
     ...commonOptions(options, settings),

@@ -1,10 +1,10 @@
-import { instantCheck } from "@quorate/http-server";
-import { ServiceNotices } from "./service-notices";
+import { synchronousCheck } from "@quorate/http-server";
+import { ServiceManagerNotifier } from "./service-notices";
 
 describe("ServiceNotices", () => {
   const sent: string[] = [];
-  const notices = (watchdogMs: number): ServiceNotices =>
-    new ServiceNotices((message) => sent.push(message), watchdogMs);
+  const notices = (watchdogMs: number): ServiceManagerNotifier =>
+    new ServiceManagerNotifier((message) => sent.push(message), watchdogMs);
 
   beforeEach(() => {
     jest.useFakeTimers();
@@ -14,8 +14,8 @@ describe("ServiceNotices", () => {
 
   it("report that the member is ready once all checks succeed, and then that it works", async () => {
     let fault: string | undefined = "no leader is known";
-    const check = instantCheck("caught_up", () => fault);
-    void notices(1000).readyAfter([instantCheck("serving", () => undefined), check]);
+    const check = synchronousCheck("caught_up", () => fault);
+    void notices(1000).readyAfter([synchronousCheck("serving", () => undefined), check]);
     await jest.advanceTimersByTimeAsync(5000);
     expect(sent).toEqual([]);
     fault = undefined;
@@ -25,7 +25,7 @@ describe("ServiceNotices", () => {
 
   it("tell the watchdog nothing while a check of /livez fails", async () => {
     let fault: string | undefined = "stuck";
-    void notices(1000).readyAfter([], [instantCheck("threads", () => fault)]);
+    void notices(1000).readyAfter([], [synchronousCheck("threads", () => fault)]);
     await jest.advanceTimersByTimeAsync(5000);
     expect(sent).toEqual(["READY=1"]);
     fault = undefined;
@@ -35,7 +35,7 @@ describe("ServiceNotices", () => {
 
   it("don't report a member that stops before it is ready", async () => {
     const stopping = notices(0);
-    void stopping.readyAfter([instantCheck("serving", () => "not yet")]);
+    void stopping.readyAfter([synchronousCheck("serving", () => "not yet")]);
     stopping.stopping();
     await jest.advanceTimersByTimeAsync(5000);
     expect(sent).toEqual(["STOPPING=1"]);
@@ -43,7 +43,7 @@ describe("ServiceNotices", () => {
 
   it("take the variables away, and need a watchdog only for this process", async () => {
     const env = { NOTIFY_SOCKET: "", WATCHDOG_USEC: "1000", WATCHDOG_PID: "1", PATH: "/bin" };
-    const taken = await ServiceNotices.take(env, { logger: { warn: () => undefined } });
+    const taken = await ServiceManagerNotifier.fromEnvironment(env, { logger: { warn: () => undefined } });
     expect(env).toEqual({ PATH: "/bin" });
     void taken.readyAfter([]);
     await jest.advanceTimersByTimeAsync(0);

@@ -1,12 +1,12 @@
 import { pause, startTimer } from "@quorate/base";
-import { runChecks, type HealthCheck } from "@quorate/http-server";
+import { runHealthChecks, type HealthCheck } from "@quorate/http-server";
 import type { Logger } from "@quorate/telemetry";
 import { notifySocket, type Notify } from "./notify-socket";
 
 const READY_CHECK_MS = 100;
 
 /** Tells the service manager when this member is ready, that it still works, and when it stops. */
-export class ServiceNotices {
+export class ServiceManagerNotifier {
   #isStopping = false;
   #isAlive = true;
   #isChecking = false;
@@ -18,14 +18,14 @@ export class ServiceNotices {
   ) {}
 
   /** Takes the variables of the service manager out of `env`, so that no child of this process speaks for it. */
-  static async take(
+  static async fromEnvironment(
     env: NodeJS.ProcessEnv,
     { logger }: { readonly logger: Pick<Logger, "warn"> },
-  ): Promise<ServiceNotices> {
+  ): Promise<ServiceManagerNotifier> {
     const { NOTIFY_SOCKET: path, WATCHDOG_USEC: usec = "0", WATCHDOG_PID: pid = String(process.pid) } = env;
     for (const name of ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]) delete env[name];
     const watchdogMs = Number(pid) === process.pid ? Number(usec) / 1000 : 0;
-    return new ServiceNotices(await notifySocket(path, { logger }), watchdogMs);
+    return new ServiceManagerNotifier(await notifySocket(path, { logger }), watchdogMs);
   }
 
   /**
@@ -35,7 +35,7 @@ export class ServiceNotices {
    */
   async readyAfter(checks: readonly HealthCheck[], live: readonly HealthCheck[] = []): Promise<void> {
     while (!this.#isStopping) {
-      const faults = await new Promise<readonly (string | undefined)[]>((done) => runChecks(checks, done));
+      const faults = await new Promise<readonly (string | undefined)[]>((done) => runHealthChecks(checks, done));
       if (this.#isStopping) return;
       if (faults.every((fault) => fault === undefined)) return this.#ready(live);
       await pause(READY_CHECK_MS);
@@ -58,7 +58,7 @@ export class ServiceNotices {
     // A check may take longer than the watchdog waits, so the last verdict counts meanwhile.
     if (!this.#isChecking && !this.#isStopping) {
       this.#isChecking = true;
-      runChecks(live, (faults) => {
+      runHealthChecks(live, (faults) => {
         this.#isChecking = false;
         this.#isAlive = faults.every((fault) => fault === undefined);
       });

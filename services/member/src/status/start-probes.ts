@@ -1,11 +1,11 @@
-import { instantCheck, PageServer } from "@quorate/http-server";
+import { synchronousCheck, ProbeServer } from "@quorate/http-server";
 
 /**
  * Responds to health probes while a start converts or restores data, which may take longer than a supervisor waits. `/livez` passes, and `/readyz`
  * fails with the work that is being done. The gateway takes the addresses over.
  */
 export class StartProbes {
-  #server: Promise<PageServer | undefined> | undefined;
+  #server: Promise<ProbeServer | undefined> | undefined;
   #work = "";
 
   /**
@@ -17,9 +17,9 @@ export class StartProbes {
     this.#work = work;
     const plain = urls.filter((url) => url.startsWith("http://"));
     if (plain.length === 0) return;
-    const ready = [instantCheck("started", () => this.#work)];
+    const ready = [synchronousCheck("started", () => this.#work)];
     // If an address is in use, the gateway will say so.
-    this.#server ??= PageServer.listen({ urls: plain }, { ready }).catch(() => undefined);
+    this.#server ??= ProbeServer.listen({ urls: plain }, { ready }).catch(() => undefined);
   }
 
   async close(): Promise<void> {

@@ -1,7 +1,7 @@
 import { decodeUtf8, utf8 } from "@quorate/base";
 import { ID, jsonWithIds, TEXTS_BY_ID } from "@quorate/storage";
 import * as z from "zod";
-import type { Acceptor, BallotQuestion, Report } from "./ballot";
+import type { Acceptor, BallotRequest, TakeoverReport } from "./ballot";
 
 // Reports and ballots in JSON, for messages and for the file of a member. `jsonWithIds` writes them.
 
@@ -26,7 +26,7 @@ export const REPORT = z
     acceptor: ACCEPTOR,
     restoredRevision: z.number().optional(),
   })
-  .transform(({ member, term, index, ...rest }): Report => ({
+  .transform(({ member, term, index, ...rest }): TakeoverReport => ({
     ...rest,
     memberId: member,
     last: { term, index },
@@ -48,15 +48,15 @@ export function reportFields({
   voters,
   acceptor,
   restoredRevision,
-}: Report): object {
+}: TakeoverReport): object {
   return { member: memberId, directoryId, ...last, voters, acceptor, restoredRevision };
 }
 
 /** Encodes a request to a member. Members that aren't in a takeover read only the first two fields, which an initial member's request has too. */
-export function encodeBallotQuestion(
+export function encodeBallotRequest(
   requester: bigint,
   clusterId: bigint,
-  request: BallotQuestion,
+  request: BallotRequest,
 ): Uint8Array {
   return utf8(
     jsonWithIds({ asker: requester, hasBegun: true, takeover: { cluster: clusterId, ...request } }),
@@ -68,7 +68,7 @@ export function encodeBallotQuestion(
  *
  * @returns `undefined` for the question of an initial member without data, of a member of another cluster, or a malformed one.
  */
-export function decodeBallotQuestion(payload: Uint8Array, clusterId: bigint): BallotQuestion | undefined {
+export function decodeBallotRequest(payload: Uint8Array, clusterId: bigint): BallotRequest | undefined {
   try {
     const { cluster, ...request } = BALLOT_REQUEST.parse(JSON.parse(decodeUtf8(payload))).takeover;
     return cluster === clusterId ? request : undefined;

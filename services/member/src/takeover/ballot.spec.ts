@@ -7,16 +7,16 @@ import {
   missingVoters,
   newestVoter,
   proposeSource,
-  type BallotQuestion,
-  type Report,
+  type BallotRequest,
+  type TakeoverReport,
 } from "./ballot";
-import { decodeBallotQuestion, encodeBallotQuestion, REPORT, reportFields } from "./ballot-text";
+import { decodeBallotRequest, encodeBallotRequest, REPORT, reportFields } from "./ballot-text";
 
 function report(
   id: number,
   [term, index]: readonly [number, number],
   voters: readonly (readonly number[])[],
-): Report {
+): TakeoverReport {
   return {
     memberId: BigInt(id),
     directoryId: `directory ${id}`,
@@ -107,9 +107,9 @@ describe("the source of a cluster that etcd has left", () => {
         for (const { proposer, reached } of attempts) {
           const hears = (phase: number, at: number): boolean => at === proposer || reached[phase]![at]!;
           let phase = 0;
-          const ask = async (question: BallotQuestion): Promise<readonly Report[]> => {
+          const ask = async (question: BallotRequest): Promise<readonly TakeoverReport[]> => {
             phase += 1;
-            const agreeing: Report[] = [];
+            const agreeing: TakeoverReport[] = [];
             for (const [at, member] of members.entries()) {
               if (!hears(phase, at)) continue;
               const { acceptor, agrees } = handleBallotRequest(member.acceptor, question);
@@ -137,18 +137,18 @@ describe("messages about the source", () => {
   const choice = { source: 2n, directories: new Map([[2n, "directory 2"]]) };
   const ballot = { round: 3, proposer: 0xffff_ffff_ffff_ffffn };
 
-  it.each<BallotQuestion>([
+  it.each<BallotRequest>([
     { kind: "report" },
     { kind: "prepare", ballot },
     { kind: "accept", ballot, choice },
   ])("are read as they were written: $kind", (question) => {
-    expect(decodeBallotQuestion(encodeBallotQuestion(1n, 7n, question), 7n)).toEqual(question);
+    expect(decodeBallotRequest(encodeBallotRequest(1n, 7n, question), 7n)).toEqual(question);
   });
 
   it("of another cluster, or malformed ones, are ignored", () => {
-    expect(decodeBallotQuestion(encodeBallotQuestion(1n, 7n, { kind: "report" }), 8n)).toBeUndefined();
+    expect(decodeBallotRequest(encodeBallotRequest(1n, 7n, { kind: "report" }), 8n)).toBeUndefined();
     for (const text of ["", "{}", "[1]", '{"takeover":{"cluster":"7","kind":"prepare"}}'])
-      expect(decodeBallotQuestion(Buffer.from(text), 7n)).toBeUndefined();
+      expect(decodeBallotRequest(Buffer.from(text), 7n)).toBeUndefined();
   });
 
   it("hold the whole report", () => {
@@ -169,7 +169,7 @@ describe("messages about the source", () => {
       hasBegun: true,
       takeover: { cluster: "1f", kind: "accept", ballot: { round: 2, proposer: "a" }, choice },
     };
-    expect(JSON.parse(Buffer.from(encodeBallotQuestion(1n, 0x1fn, question)).toString())).toEqual(earlier);
-    expect(decodeBallotQuestion(Buffer.from(JSON.stringify(earlier)), 0x1fn)).toEqual(question);
+    expect(JSON.parse(Buffer.from(encodeBallotRequest(1n, 0x1fn, question)).toString())).toEqual(earlier);
+    expect(decodeBallotRequest(Buffer.from(JSON.stringify(earlier)), 0x1fn)).toEqual(question);
   });
 });

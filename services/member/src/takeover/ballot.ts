@@ -28,7 +28,7 @@ export interface Ballot {
 }
 
 /** The value on which the members agree by Paxos. */
-export interface Choice {
+export interface SourceChoice {
   /** The member whose data the new cluster continues. */
   readonly source: bigint;
   /** The data directories of the members that took part. A member with another directory has lost what it had since then. */
@@ -40,13 +40,13 @@ export interface Choice {
 /** The Paxos acceptor state of a member: what it has promised to the others. It must be on disk before a response is sent. */
 export interface Acceptor {
   readonly promised: Ballot;
-  readonly accepted: { readonly ballot: Ballot; readonly choice: Choice } | undefined;
+  readonly accepted: { readonly ballot: Ballot; readonly choice: SourceChoice } | undefined;
   /** A majority has accepted this choice. */
-  readonly chosen: Choice | undefined;
+  readonly chosen: SourceChoice | undefined;
 }
 
 /** What a member with data of etcd reports about itself to the others. */
-export interface Report {
+export interface TakeoverReport {
   readonly memberId: bigint;
   readonly directoryId: string;
   /** The last entry of its log. */
@@ -63,11 +63,11 @@ export interface Report {
 export const NO_BALLOT: Ballot = { round: 0, proposer: 0n };
 export const FRESH_ACCEPTOR: Acceptor = { promised: NO_BALLOT, accepted: undefined, chosen: undefined };
 
-export type BallotQuestion =
+export type BallotRequest =
   /** Only asks for the report. */
   | { readonly kind: "report" }
   | { readonly kind: "prepare"; readonly ballot: Ballot }
-  | { readonly kind: "accept"; readonly ballot: Ballot; readonly choice: Choice };
+  | { readonly kind: "accept"; readonly ballot: Ballot; readonly choice: SourceChoice };
 
 /**
  * Handles a request as a Paxos acceptor.
@@ -76,7 +76,7 @@ export type BallotQuestion =
  */
 export function handleBallotRequest(
   acceptor: Acceptor,
-  request: BallotQuestion,
+  request: BallotRequest,
 ): { readonly acceptor: Acceptor; readonly agrees: boolean } {
   if (request.kind === "report") return { acceptor, agrees: true };
   const { ballot } = request;
@@ -98,8 +98,8 @@ export function handleBallotRequest(
  * @param newest The member whose log decides. An accepted choice needs a majority in the configurations that the promises had.
  */
 export function missingVoters(
-  reports: readonly Report[],
-  newest: Report | undefined = newestVoter(reports),
+  reports: readonly TakeoverReport[],
+  newest: TakeoverReport | undefined = newestVoter(reports),
 ): readonly bigint[] {
   const present = new Set(reports.map(({ memberId }) => memberId));
   const missing = (newest?.voters ?? [])
@@ -109,15 +109,15 @@ export function missingVoters(
 }
 
 /** Whether members were restored from different snapshots. The logs of all restores end at the same entry, so no rule can prefer one. Only the operator knows which snapshot is wanted. */
-export function areRestoredApart(reports: readonly Report[]): boolean {
+export function areFromDifferentSnapshots(reports: readonly TakeoverReport[]): boolean {
   return new Set(reports.flatMap(({ restoredRevision }) => restoredRevision ?? [])).size > 1;
 }
 
 /** Returns the voter with the newest log, by term and then index. The lowest id decides between equal logs. */
-export function newestVoter(reports: readonly Report[]): Report | undefined {
+export function newestVoter(reports: readonly TakeoverReport[]): TakeoverReport | undefined {
   return reports
     .filter(({ memberId, voters }) => voters.at(-1)!.includes(memberId))
-    .reduce<Report | undefined>(
+    .reduce<TakeoverReport | undefined>(
       (best, report) => (best === undefined || isNewer(report, best) ? report : best),
       undefined,
     );
@@ -128,7 +128,7 @@ export function newestVoter(reports: readonly Report[]): Report | undefined {
  *
  * @param promises The reports of a majority, given with their promises for one ballot.
  */
-export function choiceToPropose(promises: readonly Report[]): Choice {
+export function choiceToPropose(promises: readonly TakeoverReport[]): SourceChoice {
   const accepted = promises
     .flatMap(({ acceptor }) => (acceptor.accepted === undefined ? [] : [acceptor.accepted]))
     .reduce<Acceptor["accepted"]>(
@@ -153,9 +153,9 @@ export function choiceToPropose(promises: readonly Report[]): Choice {
  */
 export async function proposeSource(
   proposer: bigint,
-  reports: readonly Report[],
-  broadcast: (request: BallotQuestion) => Promise<readonly Report[]>,
-): Promise<Choice | undefined> {
+  reports: readonly TakeoverReport[],
+  broadcast: (request: BallotRequest) => Promise<readonly TakeoverReport[]>,
+): Promise<SourceChoice | undefined> {
   // Only one member proposes, so that ballots rarely compete. It is the member with the newest log. If a choice was accepted in an earlier
   // ballot, it is the member with the lowest id.
   const isInterrupted = reports.some(({ acceptor }) => acceptor.accepted !== undefined);
@@ -168,7 +168,7 @@ export async function proposeSource(
   const round = 1 + maxOf(reports.map(({ acceptor }) => acceptor.promised.round));
   const ballot = { round, proposer };
   const promises = await broadcast({ kind: "prepare", ballot });
-  if (promises.length === 0 || missingVoters(promises).length > 0 || areRestoredApart(promises))
+  if (promises.length === 0 || missingVoters(promises).length > 0 || areFromDifferentSnapshots(promises))
     return undefined;
   const choice = choiceToPropose(promises);
   const accepted = await broadcast({ kind: "accept", ballot, choice });
@@ -182,7 +182,7 @@ export function compareBallots(a: Ballot, b: Ballot): number {
   return a.proposer < b.proposer ? -1 : 1;
 }
 
-function isNewer(report: Report, other: Report): boolean {
+function isNewer(report: TakeoverReport, other: TakeoverReport): boolean {
   const order = compareLogEnds(report.last, other.last);
   return order === 0 ? report.memberId < other.memberId : order > 0;
 }

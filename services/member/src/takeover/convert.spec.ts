@@ -26,7 +26,7 @@ describe("a conversion after a start that was killed", () => {
     await using conversion = new Conversion(options, {
       logger: { info: say, warn: say } as unknown as Logger,
     });
-    const { hash, position } = await conversion.asSource();
+    const { hash, position } = await conversion.finishAsSource();
     return { said: said.join(), state: { hash, position } };
   }
 
@@ -36,7 +36,7 @@ describe("a conversion after a start that was killed", () => {
       directory: nodeDir,
       databasePath: directory.databasePath,
       expected: undefined,
-      pace,
+      afterStep: pace,
     });
     await expect(open.copy.catchUp(() => Promise.resolve(directory.log))).rejects.toThrow("killed");
   }

@@ -17,20 +17,20 @@ import { generateTokenKey } from "@quorate/tokens";
 import { tryLock } from "../folder/file-lock";
 import type { EtcdDirectory } from "./etcd-folder";
 import type { EtcdMember } from "./etcd-members";
-import type { Handover, Offer } from "./handover";
-import type { CopyProgress, Pace } from "./history-copy";
+import type { Handover, SourceState } from "./handover";
+import type { CopyProgress, AfterStep } from "./history-copy";
 import { loggedCommand, type EntryWithRequest, type LoggedCommandsOptions } from "./logged-commands";
 import { openCopy, type OpenCopy } from "./open-copy";
 import {
-  HALF_MADE,
-  judgePrepared,
+  INCOMPLETE_REASON,
+  checkPreparedData,
   preparedDirectory,
   preparedLock,
   RECORD_FILE,
   whyUnusable,
   writePrepared,
 } from "./prepared-record";
-import { needsJump } from "./restored-folder";
+import { needsRevisionBump } from "./restored-folder";
 
 /**
  * The cluster version of a converted state, until the first leader raises it. All members of a takeover must begin with the same one, and
@@ -49,7 +49,7 @@ export interface ConversionOptions extends LoggedCommandsOptions {
 }
 
 /** A state in the raft-node's directory. It is on disk, and has no log yet. */
-export interface ConvertedState extends Pick<Offer, "hash" | "rows"> {
+export interface ConvertedState extends Pick<SourceState, "hash" | "rows"> {
   readonly position: AppliedPosition;
   readonly membership: Membership;
 }
@@ -85,16 +85,16 @@ export class Conversion implements AsyncDisposable {
   }
 
   /** Waits until the database is copied, and returns the index of the last entry whose effects it has. */
-  async copied(): Promise<number> {
+  async awaitCopiedIndex(): Promise<number> {
     await this.#copying;
     return this.options.directory.withStore(({ consistentIndex }) => consistentIndex);
   }
 
   /** Applies all later entries of the log. Those that etcd had not committed yet count, too, as a new leader would commit them. */
-  async asSource(): Promise<ConvertedState> {
+  async finishAsSource(): Promise<ConvertedState> {
     const { directory } = this.options;
     const converted = await this.#finish(
-      () => directory.log.changes(directory.behindDatabase),
+      () => directory.log.changes(directory.unappliedEntries),
       (state) => state.seal(initialEffectHash(directory)),
     );
     return converted!;
@@ -142,9 +142,9 @@ export class Conversion implements AsyncDisposable {
       return this.#catchUp(this.options.nodeDir, undefined);
     }
     if (!(await this.#takeLock())) return this.#copyFromScratch("another process holds them");
-    const verdict = judgePrepared(this.#etcdDirectory, directory);
+    const verdict = checkPreparedData(this.#etcdDirectory, directory);
     if (verdict.kind !== "usable")
-      return this.#copyFromScratch(verdict.kind === "unusable" ? verdict.why : HALF_MADE);
+      return this.#copyFromScratch(verdict.kind === "unusable" ? verdict.why : INCOMPLETE_REASON);
     const { bookmark, progress } = verdict.record;
     logger.info("going on from the prepared data", { revision: progress.revision });
     try {
@@ -200,13 +200,13 @@ export class Conversion implements AsyncDisposable {
       directory,
       databasePath,
       expected,
-      pace: (done) => this.#afterStep(done),
+      afterStep: (done) => this.#afterStep(done),
     });
     this.#open = open;
     return open;
   }
 
-  async #afterStep({ what, fraction: share }: Parameters<Pace>[0]): Promise<void> {
+  async #afterStep({ phase: what, fraction: share }: Parameters<AfterStep>[0]): Promise<void> {
     if (performance.now() >= this.#reportAt) {
       this.#reportAt = performance.now() + REPORT_MS;
       this.#open?.copy.sync();
@@ -237,7 +237,7 @@ export class Conversion implements AsyncDisposable {
    */
   async #finish(
     entries: () => Iterable<EntryWithRequest>,
-    seal: (state: LoadedState, hash: number) => Offer["rows"] | undefined,
+    seal: (state: LoadedState, hash: number) => SourceState["rows"] | undefined,
   ): Promise<ConvertedState | undefined> {
     await this.#copying;
     try {
@@ -313,7 +313,7 @@ export class Conversion implements AsyncDisposable {
 
 /** Reads what etcd's database holds besides the history. All of that is small, so it is never prepared in advance. */
 function readPosition({ directory, keepRevisions }: ConversionOptions): LoadedPosition {
-  const jumps = keepRevisions !== true && needsJump(directory);
+  const jumps = keepRevisions !== true && needsRevisionBump(directory);
   return directory.withStore((store) => ({
     position: {
       index: store.consistentIndex,
@@ -343,7 +343,7 @@ function membershipOf({ clusterId, memberId, members }: EtcdDirectory): Membersh
   const all = members.all;
   const idsOf = (etcdMembers: readonly EtcdMember[]): Id[] => etcdMembers.map(({ id }) => id as Id);
   return {
-    founded: true,
+    isBootstrapped: true,
     clusterId,
     clusterVersion: CLUSTER_VERSION,
     members: all.map(({ id, name, peerUrls, clientUrls }) => ({

@@ -46,7 +46,7 @@ export class EtcdDirectory {
    */
   readonly voters: readonly (readonly bigint[])[];
   /** The entries whose effects the database lacks. */
-  readonly behindDatabase: readonly LoggedEntry[];
+  readonly unappliedEntries: readonly LoggedEntry[];
   readonly databasePath: string;
   /** The index of the newest snapshot file; 0 if there is none. */
   readonly snapshotIndex: number;
@@ -86,7 +86,7 @@ export class EtcdDirectory {
       consistentIndex > lastLogged.index
         ? { term: Math.max(term, lastLogged.term), index: consistentIndex }
         : { term: lastLogged.term, index: lastLogged.index };
-    this.behindDatabase = this.log.after(consistentIndex);
+    this.unappliedEntries = this.log.after(consistentIndex);
 
     this.members = new EtcdMembers();
     if (snapshot !== undefined) this.members.loadSnapshot(snapshot);

@@ -5,30 +5,30 @@ import { maxOf } from "@quorate/base";
 import {
   directoryProblemText,
   detectMemberDirChange,
-  type Contents,
+  type MemberDirContents,
   type EtcdFiles,
   type DirectoryFlags,
   type DirectoryProblem,
   type DirectoryVerdict,
   type MemberRecord,
-  type OwnDirectory,
+  type TakeoverDirectory,
 } from "@quorate/lifecycle";
 import {
   readAnchor,
-  hasBegun,
+  hasActiveLog,
   isHalfRestored,
   LOG_DIRECTORY,
   resolveMemberDirectory,
   readMember,
   readRecord,
   hasTakenOver,
-  INSIDE_ETCD,
+  TAKEOVER_SUBDIRECTORY,
   isEtcdDirectory,
   TAKEOVER_FILE,
 } from "@quorate/member-folder";
 import { listDataDirectory } from "@quorate/options";
 import { EtcdDirectory, etcdPaths, lastLogFile } from "./etcd-folder";
-import { isSeenRestore } from "./seen-restore";
+import { hasRestoreMarker } from "./seen-restore";
 import { isTakeoverMarker, expectedTakeoverMarker, listTakeoverMarkers } from "./takeover-mark";
 import { readTakeover } from "./takeover-record";
 
@@ -47,21 +47,21 @@ const COPY_OF_ONE_FILE_MS = 50;
  *
  * @throws {StoredMemberError} A file of Quorate is corrupt.
  */
-export function verdictOn(options: MemberDirectoryOptions): DirectoryVerdict {
+export function classifyDataDirectory(options: MemberDirectoryOptions): DirectoryVerdict {
   const { directory } = options;
   const member = join(directory, "member");
   const inputs = lazyFields({
-    halfRestored: () => [directory, member].find(isHalfRestored),
+    halfRestoredPath: () => [directory, member].find(isHalfRestored),
     contents: () => classifyMemberContents(directory),
     isNested: () => existsSync(join(member, "member")),
-    stored: () => readMember(directory),
-    anchored: () => readAnchor(member),
+    storedIdentity: () => readMember(directory),
+    anchorIds: () => readAnchor(member),
     // A rename changes both times. `chown` changes only the second.
     memberDirAddedAt: () => Math.min(statSync(directory).mtimeMs, statSync(member).ctimeMs),
     lastRanAt: () => (hasOriginalTimestamps(directory) ? lastRun(directory) : undefined),
     marksRestores: () => recordIn(directory).etcdRestore.isMarked === true,
     etcd: () => inspectEtcdFiles(options),
-    own: () => (hasTakenOver(directory) ? inspectOwnDirectory(directory) : undefined),
+    takeoverDir: () => (hasTakenOver(directory) ? inspectOwnDirectory(directory) : undefined),
   });
   return detectMemberDirChange(inputs, options);
 }
@@ -70,11 +70,11 @@ export function describeDirectoryProblem(directory: string, problem: DirectoryPr
   return directoryProblemText(problem, {
     folder: directory,
     member: join(directory, "member"),
-    own: join(directory, INSIDE_ETCD),
+    own: join(directory, TAKEOVER_SUBDIRECTORY),
   });
 }
 
-export function classifyMemberContents(directory: string): Contents {
+export function classifyMemberContents(directory: string): MemberDirContents {
   const member = join(directory, "member");
   if (existsSync(join(member, LOG_DIRECTORY))) return "quorate";
   if (isEtcdDirectory(directory)) return "etcd";
@@ -99,8 +99,8 @@ function inspectEtcdFiles({ directory, walDir }: MemberDirectoryOptions): EtcdFi
         return undefined;
       }
     },
-    isSeen: () =>
-      isSeenRestore(database) ||
+    hasRestoreMarker: () =>
+      hasRestoreMarker(database) ||
       Math.abs(statSync(database).mtimeMs - (recordIn(directory).etcdRestore.writtenAt ?? 0)) < 1,
     lastRanAt: () => lastWrite(paths.log),
     writtenAt: () => statSync(database).mtimeMs,
@@ -108,23 +108,23 @@ function inspectEtcdFiles({ directory, walDir }: MemberDirectoryOptions): EtcdFi
   });
 }
 
-function inspectOwnDirectory(directory: string): OwnDirectory {
-  const dataDir = join(directory, INSIDE_ETCD);
+function inspectOwnDirectory(directory: string): TakeoverDirectory {
+  const dataDir = join(directory, TAKEOVER_SUBDIRECTORY);
   return lazyFields({
     hasMarker: () => listTakeoverMarkers(join(directory, "member")).some((marker) => marker === expectedTakeoverMarker(dataDir)),
     expectsMarker: () => listTakeoverMarkers(dataDir).length > 0,
-    hasData: () => readMember(dataDir)?.hasRun === true || hasBegun(join(dataDir, "member")),
+    hasData: () => readMember(dataDir)?.hasRun === true || hasActiveLog(join(dataDir, "member")),
     memberId: () => readMember(dataDir)?.memberId,
-    taken: () => readTakeover(dataDir)?.etcd,
+    logEndAtTakeover: () => readTakeover(dataDir)?.etcd,
     takenOverAt: () => statSync(join(dataDir, TAKEOVER_FILE)).mtimeMs,
     hasPromised: () => readTakeover(dataDir)?.acceptor.promised.round !== 0,
-    isChosen: () => readTakeover(dataDir)?.acceptor.chosen !== undefined,
+    isLogChosen: () => readTakeover(dataDir)?.acceptor.chosen !== undefined,
     markedLogEnds: () =>
       readdirSync(directory)
         .filter((name) => existsSync(join(directory, name, expectedTakeoverMarker(dataDir)!)))
         .flatMap((name) => lastLogFile({ log: join(directory, name, "wal") })?.last ?? []),
     lastRanAt: () => lastRun(dataDir),
-    hasTrueTimes: () => hasOriginalTimestamps(dataDir),
+    hasOriginalTimes: () => hasOriginalTimestamps(dataDir),
   });
 }
 

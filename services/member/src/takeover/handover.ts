@@ -9,7 +9,7 @@ import type { EntryWithRequest } from "./logged-commands";
 /** What the source of a takeover gives to the other members, so that they can use their own copies. Only members may request it, and responses go to the inboxes of members, because they hold values and the token signing key. */
 
 /** A summary of the source's final state, with which other members can check and complete their own copies. */
-export interface Offer {
+export interface SourceState {
   /** See `LoadedState.hash`. */
   readonly hash: number;
   readonly rows: readonly SharedRow[];
@@ -17,12 +17,12 @@ export interface Offer {
   readonly directories: ReadonlyMap<bigint, string>;
 }
 
-export interface Handover extends Offer {
+export interface Handover extends SourceState {
   /** From the index that was asked for to the end of the source's log. */
   readonly entries: readonly EntryWithRequest[];
 }
 
-export interface Offered extends Offer {
+export interface ServedSourceState extends SourceState {
   /** @returns `undefined` if the log doesn't reach back so far, or too much of it would have to be read. */
   readonly entriesAfter: (index: number) => Iterable<EntryWithRequest> | undefined;
 }
@@ -50,8 +50,8 @@ const POLL_TIMEOUT_MS = 1000;
 const FETCH_TIMEOUT_MS = 30_000;
 
 /** Serves handovers to the other members of one cluster, and requests handovers from them. It owns the transport. */
-export class Handovers implements AsyncDisposable {
-  #served: Offered | undefined;
+export class HandoverService implements AsyncDisposable {
+  #served: ServedSourceState | undefined;
 
   constructor(
     private readonly ids: { readonly memberId: bigint; readonly clusterId: bigint },
@@ -63,7 +63,7 @@ export class Handovers implements AsyncDisposable {
   }
 
   /** Starts serving this member's state as the source. The state must be on disk, with its log. */
-  offer(state: Offered): void {
+  serve(state: ServedSourceState): void {
     this.#served = state;
   }
 
@@ -72,7 +72,7 @@ export class Handovers implements AsyncDisposable {
    *
    * @returns `undefined` if the member doesn't answer: it is down, has restarted, or has joined by a snapshot.
    */
-  async hasOffer(member: bigint): Promise<boolean | undefined> {
+  async isReady(member: bigint): Promise<boolean | undefined> {
     const response = await this.#request(member, {}, POLL_TIMEOUT_MS);
     return response && response.head.handover === "ready";
   }
@@ -124,7 +124,7 @@ export class Handovers implements AsyncDisposable {
 }
 
 function encodeHandover(
-  { hash, rows, directories }: Offer,
+  { hash, rows, directories }: SourceState,
   entries: Iterable<EntryWithRequest> | undefined,
 ): Uint8Array {
   if (entries === undefined) return encode({ handover: "too-far" });

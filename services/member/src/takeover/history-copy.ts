@@ -2,7 +2,7 @@ import { crc32, EMPTY_BYTES } from "@quorate/base";
 import type { EtcdChange, EtcdLog } from "@quorate/etcd-data";
 import { StateLoader, type AppliedPosition, type RestoringStore } from "@quorate/state-machine";
 import { changeOf, type Change, type EtcdDatabase, type EtcdStore } from "./etcd-store";
-import { deletedKeys, maybeDeleted } from "./missed-deletes";
+import { deletedKeys, possiblyDeletedVersions } from "./missed-deletes";
 
 type Revision = AppliedPosition["revision"];
 
@@ -40,12 +40,12 @@ const NOTHING_COPIED: CopyProgress = {
 };
 
 /** Called after each step with the bytes that it has read. The work waits for it, and ends if it throws. */
-export type Pace = (step: {
-  readonly what: Phase;
+export type AfterStep = (step: {
+  readonly phase: CopyPhase;
   readonly bytes: number;
   readonly fraction: number;
 }) => Promise<void>;
-export type Phase = "copying" | "finding deleted keys" | "compacting" | "verifying";
+export type CopyPhase = "copying" | "finding deleted keys" | "compacting" | "verifying";
 
 /** A prepared copy doesn't belong to the data of etcd, or can't be trusted. The message says why. */
 export class UnusableCopyError extends Error {
@@ -56,7 +56,7 @@ export class UnusableCopyError extends Error {
 /** A step takes some milliseconds. A single revision may be larger. */
 export const STEP_BYTES = 512 * 1024;
 /** What a row costs besides its bytes. */
-export const ROW_BYTES = 128;
+export const ROW_OVERHEAD_BYTES = 128;
 const COMPACTION_BUDGET = 2000;
 /** Some versions of etcd store the consistent index an entry before its effects. */
 const INDEX_AHEAD_MAX = 10;
@@ -75,7 +75,7 @@ export class HistoryCopy {
   constructor(
     readonly store: RestoringStore,
     readonly database: EtcdDatabase,
-    readonly pace: Pace,
+    readonly afterStep: AfterStep,
   ) {
     this.loader = new StateLoader({}, { store });
     this.#progress = this.loader.progress ?? NOTHING_COPIED;
@@ -98,7 +98,7 @@ export class HistoryCopy {
     do {
       const { bytes, share } = this.#copyStep();
       copied += bytes;
-      await this.pace({ what: "copying", bytes, fraction: share });
+      await this.afterStep({ phase: "copying", bytes, fraction: share });
     } while (this.#progress.revision < Math.max(goal.revision, this.#progress.compactRevision));
     if (this.#progress.gapBefore > 0) await this.#forgetDeleted(await log());
     this.#updateProgress({ gapBefore: 0, wholeAt: goal.consistentIndex });
@@ -109,7 +109,7 @@ export class HistoryCopy {
   async compact(): Promise<void> {
     const upTo = Math.min(this.#progress.compactRevision, this.#progress.revision) as Revision;
     while (this.loader.compactStep(upTo, COMPACTION_BUDGET))
-      await this.pace({ what: "compacting", bytes: COMPACTION_BUDGET * ROW_BYTES, fraction: 0 });
+      await this.afterStep({ phase: "compacting", bytes: COMPACTION_BUDGET * ROW_OVERHEAD_BYTES, fraction: 0 });
   }
 
   /** Makes the copy durable. */
@@ -131,7 +131,7 @@ export class HistoryCopy {
           return { revision: last!.main, share: store.history.fractionBefore(row.main) };
         const change = changeOf(row);
         if (change !== undefined) changes.push(change);
-        bytes += row.row.value.length + ROW_BYTES;
+        bytes += row.row.value.length + ROW_OVERHEAD_BYTES;
         last = row;
       }
       return { revision: store.revision, share: 1 };
@@ -156,7 +156,7 @@ export class HistoryCopy {
    */
   #onNewTransaction(store: EtcdStore, next: number): void {
     const before = this.#progress;
-    if (compareHistory(before, store) === "other") throw new UnusableCopyError(OTHER_HISTORY);
+    if (compareHistory(before, store) === "other") throw new UnusableCopyError(OTHER_HISTORY_REASON);
     const { consistentIndex: index, compactRevision, finishedCompaction } = store;
     const isNextCompacted = next > 1 && compactRevision >= next && compactRevision > before.finishedCompaction;
     this.#updateProgress({ index, compactRevision, finishedCompaction, ...(isNextCompacted && { gapBefore: next + 1 }) });
@@ -172,11 +172,11 @@ export class HistoryCopy {
     const versions =
       after === undefined
         ? this.loader.versionsIn(EMPTY_BYTES, undefined)
-        : maybeDeleted(log.changes(log.after(after)), this.loader);
+        : possiblyDeletedVersions(log.changes(log.after(after)), this.loader);
     for (const { keys, bytes, compactRevision } of deletedKeys(versions, gapBefore, this.database)) {
       if (compactRevision > this.#progress.compactRevision) this.sync({ compactRevision });
-      this.loader.forget(keys);
-      await this.pace({ what: "finding deleted keys", bytes, fraction: 0 });
+      this.loader.removeKeys(keys);
+      await this.afterStep({ phase: "finding deleted keys", bytes, fraction: 0 });
     }
   }
 
@@ -185,7 +185,7 @@ export class HistoryCopy {
   }
 }
 
-export const OTHER_HISTORY = "they are of another history: etcd's data were restored or set back since";
+export const OTHER_HISTORY_REASON = "they are of another history: etcd's data were restored or set back since";
 
 /**
  * Compares etcd's database with a copy.

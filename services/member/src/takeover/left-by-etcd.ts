@@ -57,7 +57,7 @@ function read({ directory, walDir }: EtcdDirectoryOptions): EtcdDirectory {
 export function takeoverRefusals(directory: EtcdDirectory): string[] {
   const refusals: string[] = [];
   const refuse = (why: string): void => void refusals.push(why);
-  const { members, memberId, behindDatabase } = directory;
+  const { members, memberId, unappliedEntries: behindDatabase } = directory;
   if (members.removed.includes(memberId))
     refuse("etcd's cluster has removed this member. Add it again, and start it with an empty directory.");
   if (isUnusedRestore(directory) && stalenessAt(directory.databasePath) === "same-keys")

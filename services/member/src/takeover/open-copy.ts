@@ -1,6 +1,6 @@
 import { openState } from "@quorate/restore";
 import { EtcdDatabase } from "./etcd-store";
-import { HistoryCopy, UnusableCopyError, type CopyProgress, type Pace } from "./history-copy";
+import { HistoryCopy, UnusableCopyError, type CopyProgress, type AfterStep } from "./history-copy";
 
 /** A copy of etcd's history in `state/` of a directory, with the files that it has open. */
 export interface OpenCopy extends AsyncDisposable {
@@ -13,7 +13,7 @@ export interface OpenCopyOptions {
   readonly databasePath: string;
   /** How far the copy must have come. `undefined`: it is new. */
   readonly expected: CopyProgress | undefined;
-  readonly pace: Pace;
+  readonly afterStep: AfterStep;
 }
 
 /** @throws {UnusableCopyError} The copy has lost something. */
@@ -21,7 +21,7 @@ export async function openCopy({
   directory,
   databasePath,
   expected,
-  pace,
+  afterStep: pace,
 }: OpenCopyOptions): Promise<OpenCopy> {
   await using stack = new AsyncDisposableStack();
   const { store } = stack.use(await openState(directory));

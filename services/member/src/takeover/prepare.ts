@@ -7,13 +7,13 @@ import { CorruptLogError, type LogBookmark } from "@quorate/etcd-data";
 import { RESTORED_TERM } from "@quorate/lifecycle";
 import {
   StoredMemberError,
-  givenDirectory,
+  configuredDataDir,
   hasTakenOver,
-  INSIDE_ETCD,
+  TAKEOVER_SUBDIRECTORY,
   isEtcdDirectory,
   memberDirectory,
 } from "@quorate/member-folder";
-import { inspectFileSystem, mebibytes } from "@quorate/options";
+import { inspectFileSystem, formatMebibytes } from "@quorate/options";
 import { StorageCorruptionError, StorageOpenError } from "@quorate/storage";
 import { tryLock } from "../folder/file-lock";
 import { lockHolder } from "../folder/lock-holder";
@@ -25,13 +25,13 @@ import {
   UnusableCopyError,
   type CopyProgress,
   type HistoryCopy,
-  type Pace,
-  type Phase,
+  type AfterStep,
+  type CopyPhase,
 } from "./history-copy";
 import { takeoverRefusals } from "./left-by-etcd";
 import { openCopy, type OpenCopy } from "./open-copy";
 import {
-  judgePrepared,
+  checkPreparedData,
   preparedBookmark,
   preparedDirectory,
   preparedLock,
@@ -51,13 +51,13 @@ export interface PrepareSettings {
 }
 
 export interface PrepareDependencies {
-  readonly say: (text: string) => void;
+  readonly print: (text: string) => void;
   /**
    * Reports progress.
    *
    * @param fraction From 0 to 1; 0 if it is unknown.
    */
-  readonly progress: (phase: Phase, fraction: number) => void;
+  readonly progress: (phase: CopyPhase, fraction: number) => void;
   /** Stops the work gracefully. */
   readonly signal: AbortSignal;
 }
@@ -87,13 +87,13 @@ class DiskSpaceLow extends Error {}
 
 /** @throws {StoredMemberError} The directory has no data of etcd that wait for a takeover. */
 export function directoryToTakeOver(options: MemberOptions): string {
-  const directory = givenDirectory(options);
+  const directory = configuredDataDir(options);
   // An error says more than `false` if this user may not look into the directory.
   statSync(join(directory, "member", "snap"), { throwIfNoEntry: false });
   if (hasTakenOver(directory))
     throw new StoredMemberError(
       `A member of Quorate has started in ${directory} already. To begin again with the data of etcd, stop all members, and move ` +
-        `${join(directory, INSIDE_ETCD)} away on each. That drops what was written to Quorate.`,
+        `${join(directory, TAKEOVER_SUBDIRECTORY)} away on each. That drops what was written to Quorate.`,
     );
   if (!isEtcdDirectory(directory) || memberDirectory(options) === directory)
     throw new StoredMemberError(
@@ -114,7 +114,7 @@ export async function readRunningEtcd(
   options: MemberOptions,
   bookmark: LogBookmark | undefined,
 ): Promise<EtcdDirectory> {
-  const paths = etcdPaths(givenDirectory(options), options.walDir);
+  const paths = etcdPaths(configuredDataDir(options), options.walDir);
   for (let attempt = 1; ; attempt += 1) {
     try {
       return EtcdDirectory.read(paths, bookmark);
@@ -139,14 +139,14 @@ export async function prepareTakeover(
   dependencies: PrepareDependencies,
 ): Promise<boolean> {
   const directory = directoryToTakeOver(options);
-  mkdirSync(join(directory, INSIDE_ETCD), { recursive: true, mode: 0o700 });
+  mkdirSync(join(directory, TAKEOVER_SUBDIRECTORY), { recursive: true, mode: 0o700 });
   using lock = await tryLock(preparedLock(directory), "exclusive");
   if (lock === undefined) throw new StoredMemberError(`Another process prepares ${directory} already.`);
   // A member that has started since then doesn't look at the lock.
   directoryToTakeOver(options);
   const etcd = await readRunningEtcd(options, preparedBookmark(directory));
   for (const why of takeoverRefusals(etcd))
-    dependencies.say(`Warning: a member would refuse this directory: ${why}`);
+    dependencies.print(`Warning: a member would refuse this directory: ${why}`);
   return await new Preparation({ options, settings, directory }, etcd, dependencies).run();
 }
 
@@ -159,7 +159,7 @@ class Preparation {
   #isFollowing = false;
 
   constructor(
-    private readonly given: {
+    private readonly context: {
       readonly options: MemberOptions;
       readonly settings: PrepareSettings;
       readonly directory: string;
@@ -169,8 +169,8 @@ class Preparation {
   ) {
     this.#etcd = etcd;
     this.#throttle = new Throttle(
-      { bytesPerSecond: given.settings.bytesPerSecond, processors: availableParallelism() },
-      { now: () => performance.now(), processorMs: cpuTimeMs },
+      { bytesPerSecond: context.settings.bytesPerSecond, processors: availableParallelism() },
+      { now: () => performance.now(), cpuTimeMs },
     );
   }
 
@@ -181,15 +181,15 @@ class Preparation {
       if (!(error instanceof DiskSpaceLow)) throw error;
       this.#remove();
       throw new StoredMemberError(
-        `Less than ${mebibytes(FREE_BYTES_MIN)} were free for etcd in ${this.given.directory}, so the prepared data were removed. ` +
+        `Less than ${formatMebibytes(FREE_BYTES_MIN)} were free for etcd in ${this.context.directory}, so the prepared data were removed. ` +
           "`quorate takeover check` tells how much room they need.",
       );
     }
   }
 
   async #resumeOrBegin(): Promise<boolean> {
-    const { directory } = this.given;
-    const verdict = judgePrepared(directory, this.#etcd);
+    const { directory } = this.context;
+    const verdict = checkPreparedData(directory, this.#etcd);
     let why = verdict.kind === "unusable" ? verdict.why : undefined;
     if ("record" in verdict) {
       this.#bookmark = verdict.record.bookmark;
@@ -201,7 +201,7 @@ class Preparation {
       }
     }
     if (why !== undefined)
-      this.dependencies.say(`The data that were prepared earlier are not used: ${why}. Beginning anew.`);
+      this.dependencies.print(`The data that were prepared earlier are not used: ${why}. Beginning anew.`);
     this.#remove();
     try {
       this.#moveBookmark(this.#etcd.withStore((store) => store.consistentIndex));
@@ -220,12 +220,12 @@ class Preparation {
       await this.#openCopy(expected);
       try {
         await this.#prepare();
-        if (this.given.settings.follows) await this.#follow();
+        if (this.context.settings.follows) await this.#follow();
       } catch (error) {
         if (!(error instanceof PreparationStopped)) throw error;
       }
-      if (hasTakenOver(this.given.directory))
-        this.dependencies.say("A member has started, and takes the prepared data.");
+      if (hasTakenOver(this.context.directory))
+        this.dependencies.print("A member has started, and takes the prepared data.");
       return (await this.#close()).wholeAt !== undefined;
     } finally {
       await this.#open?.[Symbol.asyncDispose]();
@@ -234,10 +234,10 @@ class Preparation {
   }
 
   async #prepare(): Promise<void> {
-    const { say } = this.dependencies;
+    const { print: say } = this.dependencies;
     const from = this.#copy.progress.revision;
     await this.#catchUpInRounds();
-    if (!this.#copy.progress.wasCompared || this.given.settings.forcesHashCheck) {
+    if (!this.#copy.progress.wasCompared || this.context.settings.forcesHashCheck) {
       await this.#verify();
       await this.#catchUpInRounds();
     }
@@ -245,7 +245,7 @@ class Preparation {
     const { revision } = this.#copy.progress;
     const added = from === 0 ? "" : ` (${revision - from} revisions were new)`;
     say(
-      `Prepared ${String(this.#etcd)} up to revision ${revision}${added}, in ${preparedDirectory(this.given.directory)}.`,
+      `Prepared ${String(this.#etcd)} up to revision ${revision}${added}, in ${preparedDirectory(this.context.directory)}.`,
     );
   }
 
@@ -258,7 +258,7 @@ class Preparation {
   }
 
   async #follow(): Promise<void> {
-    const { say } = this.dependencies;
+    const { print: say } = this.dependencies;
     const isRunning = (): Promise<boolean> => isEtcdRunning(this.#etcd.databasePath);
     this.#isFollowing = true;
     if (await isRunning()) say("Following etcd until it stops.");
@@ -289,8 +289,8 @@ class Preparation {
   }
 
   async #verify(): Promise<void> {
-    const { options, settings } = this.given;
-    const { say } = this.dependencies;
+    const { options, settings } = this.context;
+    const { print: say } = this.dependencies;
     const { databasePath } = this.#etcd;
     const { revision } = this.#copy.progress;
     let whyNoHash: string | undefined;
@@ -317,7 +317,7 @@ class Preparation {
   /** @throws {UnusableCopyError} The directory has got another log. */
   async #rereadEtcd(): Promise<EtcdDirectory> {
     const bookmark = this.#bookmark!;
-    const etcd = await readRunningEtcd(this.given.options, bookmark);
+    const etcd = await readRunningEtcd(this.context.options, bookmark);
     const isSame =
       String(etcd) === String(this.#etcd) && (etcd.hasPurged(bookmark) || etcd.hasBookmark(bookmark));
     if (!isSame) throw new UnusableCopyError("etcd's log was replaced meanwhile");
@@ -330,7 +330,7 @@ class Preparation {
     this.#bookmark = log.bookmark({ index, margin: BOOKMARK_MARGIN, outlineAfter: snapshotIndex }) ?? this.#bookmark;
     if (this.#bookmark === undefined || this.#bookmark.witness.term <= RESTORED_TERM)
       throw new StoredMemberError(
-        `etcd has not served from ${this.given.directory} yet. Start it first, or start Quorate there without a preparation.`,
+        `etcd has not served from ${this.context.directory} yet. Start it first, or start Quorate there without a preparation.`,
       );
   }
 
@@ -339,13 +339,13 @@ class Preparation {
   }
 
   async #openCopy(expected: CopyProgress | undefined): Promise<void> {
-    const { directory } = this.given;
+    const { directory } = this.context;
     const preparedPath = preparedDirectory(directory);
     // Opening changes files.
     if (expected !== undefined)
       writePrepared(directory, { bookmark: this.#bookmark!, progress: expected, isClosed: false });
-    const pace: Pace = (done) => this.#afterStep(done);
-    this.#open = await openCopy({ directory: preparedPath, databasePath: this.#etcd.databasePath, expected, pace });
+    const pace: AfterStep = (done) => this.#afterStep(done);
+    this.#open = await openCopy({ directory: preparedPath, databasePath: this.#etcd.databasePath, expected, afterStep: pace });
     if (expected === undefined) this.#saveProgress();
   }
 
@@ -359,13 +359,13 @@ class Preparation {
     this.#open = undefined;
     await open[Symbol.asyncDispose]();
     const { progress } = open.copy;
-    writePrepared(this.given.directory, { bookmark: this.#bookmark!, progress, isClosed: true });
+    writePrepared(this.context.directory, { bookmark: this.#bookmark!, progress, isClosed: true });
     return progress;
   }
 
   #saveProgress(): void {
     this.#copy.sync();
-    writePrepared(this.given.directory, {
+    writePrepared(this.context.directory, {
       bookmark: this.#bookmark!,
       progress: this.#copy.progress,
       isClosed: false,
@@ -373,15 +373,15 @@ class Preparation {
   }
 
   #remove(): void {
-    rmSync(preparedDirectory(this.given.directory), { recursive: true, force: true });
+    rmSync(preparedDirectory(this.context.directory), { recursive: true, force: true });
   }
 
-  async #afterStep({ what, bytes, fraction: share }: Parameters<Pace>[0]): Promise<void> {
+  async #afterStep({ phase: what, bytes, fraction: share }: Parameters<AfterStep>[0]): Promise<void> {
     if (!this.#isFollowing) this.dependencies.progress(what, share);
     const now = performance.now();
     if (now >= this.#nextDiskCheckAt) {
       this.#nextDiskCheckAt = now + DISK_CHECK_MS;
-      if (inspectFileSystem(this.given.directory).freeBytes < FREE_BYTES_MIN) throw new DiskSpaceLow();
+      if (inspectFileSystem(this.context.directory).freeBytes < FREE_BYTES_MIN) throw new DiskSpaceLow();
     }
     const index = this.#copy.database.read((store) => store.consistentIndex);
     // Following must keep up with the writers, and costs only as much as they write.
@@ -393,7 +393,7 @@ class Preparation {
     const end = performance.now() + milliseconds;
     do {
       await pause(Math.min(Math.max(end - performance.now(), 0), POLL_MS));
-      if (this.dependencies.signal.aborted || hasTakenOver(this.given.directory)) throw new PreparationStopped();
+      if (this.dependencies.signal.aborted || hasTakenOver(this.context.directory)) throw new PreparationStopped();
     } while (performance.now() < end);
   }
 }

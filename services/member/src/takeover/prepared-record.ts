@@ -6,9 +6,9 @@ import type { LogBookmark } from "@quorate/etcd-data";
 import { FORMATS } from "@quorate/raft-node";
 import { StorageCorruptionError, readJsonFile, StorageFormatError, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
-import { INSIDE_ETCD } from "@quorate/member-folder";
+import { TAKEOVER_SUBDIRECTORY } from "@quorate/member-folder";
 import type { EtcdDirectory } from "./etcd-folder";
-import { OTHER_HISTORY, compareHistory, type CopyProgress } from "./history-copy";
+import { OTHER_HISTORY_REASON, compareHistory, type CopyProgress } from "./history-copy";
 
 /** What `prepared.json` says about the copy in `state/` beside it. */
 export interface PreparedRecord {
@@ -37,14 +37,14 @@ const PREPARED_JSON = {
 };
 
 export const RECORD_FILE = "prepared.json";
-export const HALF_MADE = "they are half made";
+export const INCOMPLETE_REASON = "they are half made";
 const TABLE_FILE = /\.(?:sst|blob)$/;
 /** Matches RocksDB's info logs and its lock file, which may change. */
 const VOLATILE_FILE = /^(?:LOG|LOCK)/;
 
 /** The directory of the prepared data in a directory of etcd. */
 export function preparedDirectory(directory: string): string {
-  return join(directory, INSIDE_ETCD, "prepared");
+  return join(directory, TAKEOVER_SUBDIRECTORY, "prepared");
 }
 
 /** The process that uses the prepared data locks this file. */
@@ -74,7 +74,7 @@ export function writePrepared(directory: string, fields: Omit<PreparedRecord, "f
 export function readPrepared(directory: string): PreparedRecord | string {
   const path = join(preparedDirectory(directory), RECORD_FILE);
   try {
-    return readJsonFile(path, PREPARED_JSON)?.record ?? HALF_MADE;
+    return readJsonFile(path, PREPARED_JSON)?.record ?? INCOMPLETE_REASON;
   } catch (error) {
     if (error instanceof StorageFormatError) return error.message;
     if ((error as NodeJS.ErrnoException).code === "EACCES") return `this user may not read ${path}`;
@@ -89,7 +89,7 @@ export function preparedBookmark(directory: string): LogBookmark | undefined {
 }
 
 /** Decides whether the prepared data belong to what etcd has now. Changes nothing, and reads no keys. */
-export function judgePrepared(directory: string, etcd: EtcdDirectory): PreparedVerdict {
+export function checkPreparedData(directory: string, etcd: EtcdDirectory): PreparedVerdict {
   if (!existsSync(preparedDirectory(directory))) return { kind: "none" };
   const record = readPrepared(directory);
   if (typeof record === "string") return { kind: "unusable", why: record };
@@ -126,7 +126,7 @@ function fileProblem(directory: string, { files, isClosed }: PreparedRecord): st
 /** A restored cluster has the ids of the former one, so only its log or its rows tell it apart. */
 function historyProblem({ bookmark, progress }: PreparedRecord, etcd: EtcdDirectory): string | undefined {
   const relation = etcd.withStore((store) => compareHistory(progress, store));
-  if (relation === "other") return OTHER_HISTORY;
+  if (relation === "other") return OTHER_HISTORY_REASON;
   if (etcd.hasBookmark(bookmark)) return undefined;
   if (!etcd.hasPurged(bookmark)) return "etcd's log does not go on from them: it was replaced since";
   return relation === "same"

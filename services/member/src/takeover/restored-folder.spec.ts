@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { DatabaseReader, InputFile, writeRestoredDatabase } from "@quorate/etcd-data";
 import type { EtcdDirectory } from "./etcd-folder";
 import { readEtcdDirectory } from "./left-by-etcd";
-import { KEEP_REVISIONS_FILE, needsJump } from "./restored-folder";
+import { KEEP_REVISIONS_FILE, needsRevisionBump } from "./restored-folder";
 
 describe("the revision of a directory of etcd", () => {
   let directory: string;
@@ -30,21 +30,21 @@ describe("the revision of a directory of etcd", () => {
 
   it("jumps after a restore, unless that had --keep-revisions", () => {
     const restored = directoryWith("restored");
-    expect(needsJump(restored)).toBe(true);
+    expect(needsRevisionBump(restored)).toBe(true);
     writeFileSync(join(directory, "member", KEEP_REVISIONS_FILE), "");
-    expect(needsJump(restored)).toBe(false);
+    expect(needsRevisionBump(restored)).toBe(false);
   });
 
   it("stays once etcd has served from it", () => {
-    expect(needsJump(directoryWith("ran"))).toBe(false);
+    expect(needsRevisionBump(directoryWith("ran"))).toBe(false);
   });
 
   it("stays after --bump-revision, but not if the snapshot is of a cluster that was bumped earlier", () => {
     const restored = bumped();
-    expect(needsJump(restored)).toBe(false);
+    expect(needsRevisionBump(restored)).toBe(false);
     const withStore = restored.withStore.bind(restored);
     restored.withStore = (use) =>
       withStore((store) => use(Object.assign(store, { finishedCompaction: store.revision })));
-    expect(needsJump(restored)).toBe(true);
+    expect(needsRevisionBump(restored)).toBe(true);
   });
 });

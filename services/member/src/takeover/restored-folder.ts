@@ -15,7 +15,7 @@ export function isUnusedRestore({ log }: EtcdDirectory): boolean {
 }
 
 /** Whether the new cluster must bump its revision: the restore has left the revision as it was, and nobody has asked to keep it. */
-export function needsJump(directory: EtcdDirectory): boolean {
+export function needsRevisionBump(directory: EtcdDirectory): boolean {
   const isKept = existsSync(join(dirname(directory.paths.snapshots), KEEP_REVISIONS_FILE));
   return isUnusedRestore(directory) && !isKept && !directory.withStore(isJustBumped);
 }

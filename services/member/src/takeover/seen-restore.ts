@@ -10,13 +10,13 @@ import { InputFile } from "@quorate/etcd-data";
 import { RESTORED_TERM } from "@quorate/lifecycle";
 import { changeRecord, hasTakenOver, isEtcdDirectory, resolveMemberDirectory, readRecord } from "@quorate/member-folder";
 import { etcdPaths, lastLogFile } from "./etcd-folder";
-import { writeInto } from "./stale-database";
+import { writeKeepingMtime } from "./stale-database";
 
 const MARKER_TEXT = Buffer.from("A member of Quorate has gone on from this database. It lacks all writes since.");
 /** The first page has at least 4096 bytes, of which etcd uses 80. */
 const OFFSET = 1024;
 
-export function isSeenRestore(databasePath: string): boolean {
+export function hasRestoreMarker(databasePath: string): boolean {
   using file = new InputFile(databasePath);
   return MARKER_TEXT.equals(file.readAt(OFFSET, MARKER_TEXT.length));
 }
@@ -34,7 +34,7 @@ export function markRestore(directory: string, walDir: string | undefined): void
   const entries = hasTakenOver(directory) ? [log?.last] : (log?.snapshots ?? []);
   const isRestored = entries.some((entry) => entry?.term === RESTORED_TERM);
   const writtenAt = isRestored
-    ? writeInto(join(paths.snapshots, "db"), { offset: OFFSET, bytes: MARKER_TEXT })
+    ? writeKeepingMtime(join(paths.snapshots, "db"), { offset: OFFSET, bytes: MARKER_TEXT })
     : undefined;
   changeRecord(nodeDir, (record) => ({
     ...record,

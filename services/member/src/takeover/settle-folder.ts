@@ -4,18 +4,18 @@ import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { DIRECTORY_CHANGE_TEXTS, type Identity } from "@quorate/lifecycle";
 import {
-  hasBegun,
+  hasActiveLog,
   LOG_DIRECTORY,
   namesWithPrefix,
   FORMER_PREFIX,
-  freeFormerName,
+  nextFormerName,
   moveInto,
   StoredMemberError,
   MEMBER_FILE,
   readMember,
   writeMember,
   hasTakenOver,
-  INSIDE_ETCD,
+  TAKEOVER_SUBDIRECTORY,
   isEtcdDirectory,
   resolveMemberDirectory,
 } from "@quorate/member-folder";
@@ -23,7 +23,7 @@ import { repairOverlaidData, readIdentityFromDatabases } from "@quorate/raft-nod
 import { StorageLockedError, StorageFormatError } from "@quorate/storage";
 import type { Logger } from "@quorate/telemetry";
 import { lockHolder } from "../folder/lock-holder";
-import { classifyMemberContents, describeDirectoryProblem, verdictOn, type MemberDirectoryOptions } from "./folder-facts";
+import { classifyMemberContents, describeDirectoryProblem, classifyDataDirectory, type MemberDirectoryOptions } from "./folder-facts";
 import { readEtcdDirectory } from "./left-by-etcd";
 import { expectedTakeoverMarker, listTakeoverMarkers, markTakeover, removeTakeoverMarkers } from "./takeover-mark";
 
@@ -44,10 +44,10 @@ export async function settleDirectory(
 ): Promise<void> {
   const { directory } = options;
   const member = join(directory, "member");
-  const dataDir = join(directory, INSIDE_ETCD);
+  const dataDir = join(directory, TAKEOVER_SUBDIRECTORY);
   for (const candidate of [directory, dataDir]) assertNotInUse(candidate);
   if (options.autoHeal === true && !hasTakenOver(directory)) quarantineCorruptIdentity(directory, { logger });
-  const verdict = verdictOn(options);
+  const verdict = classifyDataDirectory(options);
   if (verdict.kind === "refused") {
     // Whoever moves `member` away after this refusal has chosen the data of Quorate.
     if (verdict.problem.kind === "diverged") removeTakeoverMarkers(dataDir);
@@ -71,14 +71,14 @@ export async function settleDirectory(
         "and wal into the directory member of a new directory, and start etcd there. Otherwise delete snap and wal",
       { snap: join(member, "snap"), wal: options.walDir ?? join(member, "wal") },
     );
-  if (hasBegun(member) && readMember(directory) === undefined)
+  if (hasActiveLog(member) && readMember(directory) === undefined)
     await writeMember(directory, await readIdentityFromData(member));
 }
 
 /** Writes the takeover markers, and only warns if that fails. A member must also start on a full disk, or if it may only read etcd's files. */
 export function tryMarkTakeover(directory: string, { logger }: Dependencies): void {
   try {
-    markTakeover(directory, join(directory, INSIDE_ETCD));
+    markTakeover(directory, join(directory, TAKEOVER_SUBDIRECTORY));
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException;
     if (syscall === undefined) throw error;
@@ -98,7 +98,7 @@ async function quarantineFormer(
 ): Promise<void> {
   const { directory } = options;
   const member = join(directory, "member");
-  const dataDir = join(directory, INSIDE_ETCD);
+  const dataDir = join(directory, TAKEOVER_SUBDIRECTORY);
   const contents = classifyMemberContents(directory);
   // New data that can't be read are refused before anything is changed.
   if (contents === "etcd") readEtcdDirectory(options);
@@ -113,7 +113,7 @@ async function quarantineFormer(
       { aside: quarantinePath },
     );
     // A `member.json` beside `member` may be that of the new data, or a stale one.
-    if (verdictOn(options).kind === "outdated") await quarantineFormer(options, why, { logger });
+    if (classifyDataDirectory(options).kind === "outdated") await quarantineFormer(options, why, { logger });
     return;
   }
   // Only the anchor is that of another member, which the start will report.
@@ -157,7 +157,7 @@ function restoreFromQuarantine(directory: string, { logger }: Dependencies): boo
     .find((candidate) => markers.some((marker) => marker === expectedTakeoverMarker(candidate)));
   if (from === undefined) return false;
   assertNotInUse(from);
-  const dataDir = join(directory, INSIDE_ETCD);
+  const dataDir = join(directory, TAKEOVER_SUBDIRECTORY);
   if (existsSync(dataDir)) move(directory, dataDir, nextFormerPath(directory));
   move(directory, from, dataDir);
   logger.warn("an earlier member/ is back, so the data that were quarantined with it are in use again", {
@@ -184,7 +184,7 @@ function assertNotInUse(dataDir: string): void {
 }
 
 function nextFormerPath(directory: string): string {
-  return join(directory, freeFormerName(directory));
+  return join(directory, nextFormerName(directory));
 }
 
 function move(directory: string, from: string, to: string): void {

@@ -10,7 +10,7 @@ export function markStaleDatabase(directory: string): void {
   if (!hasTakenOver(directory) || !isEtcdDirectory(directory)) return;
   using file = new InputFile(join(etcdPaths(directory).snapshots, "db"));
   const reader = new DatabaseReader(file);
-  if (detectStaleness(reader, file.readAt) !== "left-behind") writeInto(file.path, createStaleMarker(reader));
+  if (detectStaleness(reader, file.readAt) !== "left-behind") writeKeepingMtime(file.path, createStaleMarker(reader));
 }
 
 export function stalenessAt(databasePath: string): Staleness | undefined {
@@ -23,7 +23,7 @@ export function stalenessAt(databasePath: string): Staleness | undefined {
  *
  * @returns That time.
  */
-export function writeInto(
+export function writeKeepingMtime(
   databasePath: string,
   { offset, bytes }: { readonly offset: number; readonly bytes: Uint8Array },
 ): number {

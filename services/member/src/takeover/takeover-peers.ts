@@ -4,13 +4,13 @@ import { ID, TEXTS_BY_ID } from "@quorate/storage";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
-import type { BallotQuestion, Report } from "./ballot";
-import { decodeBallotQuestion, encodeBallotQuestion, REPORT, reportFields } from "./ballot-text";
+import type { BallotRequest, TakeoverReport } from "./ballot";
+import { decodeBallotRequest, encodeBallotRequest, REPORT, reportFields } from "./ballot-text";
 
 /** The response of another member. */
 export type PeerResponse =
   /** The member is also taking over data of etcd. */
-  | { readonly kind: "report"; readonly report: Report; readonly agrees: boolean }
+  | { readonly kind: "report"; readonly report: TakeoverReport; readonly agrees: boolean }
   /** The member is already running, so the choice was made. If it is the source, `directories` are those of the choice. */
   | {
       readonly kind: "running";
@@ -25,7 +25,7 @@ export interface TakeoverPeersOptions {
   readonly self: bigint;
   readonly clusterId: bigint;
   /** Handles a request. What it has promised must be on disk when it returns. */
-  readonly handleRequest: (request: BallotQuestion) => { readonly report: Report; readonly agrees: boolean };
+  readonly handleRequest: (request: BallotRequest) => { readonly report: TakeoverReport; readonly agrees: boolean };
 }
 
 const PEER_RESPONSE = z.object({
@@ -49,7 +49,7 @@ export class TakeoverPeers implements Disposable {
   ) {
     const { self, clusterId, handleRequest: respond } = options;
     // Each initial member gets a response, also one that asks for no ballot.
-    const read = (payload: Uint8Array) => ({ question: decodeBallotQuestion(payload, clusterId) });
+    const read = (payload: Uint8Array) => ({ question: decodeBallotRequest(payload, clusterId) });
     this.#subscription = serveBootstrapSubject(dependencies, self, ["founders", read], ({ question }, reply) => {
       const { report, agrees } = respond(question ?? { kind: "report" });
       const copy = {
@@ -69,14 +69,14 @@ export class TakeoverPeers implements Disposable {
   }
 
   /** Sends a request to all members at once, and waits for half a second at most. */
-  broadcast(members: readonly bigint[], request: BallotQuestion): Promise<ReadonlyMap<bigint, PeerResponse>> {
+  broadcast(members: readonly bigint[], request: BallotRequest): Promise<ReadonlyMap<bigint, PeerResponse>> {
     const pending = members.map(async (id) => [id, await this.#requestFrom(id, request)] as const);
     return Promise.all(pending).then((responses) => new Map(responses));
   }
 
-  async #requestFrom(id: bigint, request: BallotQuestion): Promise<PeerResponse> {
+  async #requestFrom(id: bigint, request: BallotRequest): Promise<PeerResponse> {
     const { self, clusterId } = this.options;
-    const payload = encodeBallotQuestion(self, clusterId, request);
+    const payload = encodeBallotRequest(self, clusterId, request);
     const response = await requestOnBootstrapSubject(this.dependencies, id, payload, PEER_RESPONSE, RESPONSE_TIMEOUT_MS);
     if (response === undefined) return { kind: "none" };
     const { state, takeover, copy, directories } = response;

@@ -5,21 +5,21 @@ import { continueCluster } from "@quorate/raft-node";
 import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import type { ClusterView } from "../joining/cluster-view";
-import { OtherNameError } from "../joining/shared-name";
+import type { MemberListClient } from "../joining/cluster-view";
+import { OtherClusterNameError } from "../joining/shared-name";
 import {
   handleBallotRequest,
-  areRestoredApart,
+  areFromDifferentSnapshots,
   missingVoters,
   proposeSource,
-  type BallotQuestion,
-  type Choice,
-  type Report,
+  type BallotRequest,
+  type SourceChoice,
+  type TakeoverReport,
 } from "./ballot";
 import { Conversion, type ConvertedState } from "./convert";
 import type { EtcdDirectory } from "./etcd-folder";
 import { displayName } from "./etcd-members";
-import { Handovers, type HandoverDependencies, type Offered } from "./handover";
+import { HandoverService, type HandoverDependencies, type ServedSourceState } from "./handover";
 import { isUnusedRestore } from "./restored-folder";
 import { TakeoverPeers, type PeerResponse } from "./takeover-peers";
 import { beginTakeover, readTakeover, writeTakeover, type TakeoverRecord } from "./takeover-record";
@@ -45,7 +45,7 @@ export interface TakeoverDependencies {
   readonly connect: () => Promise<{
     readonly transport: Transport;
     readonly subjects: Subjects;
-    readonly cluster: ClusterView;
+    readonly cluster: MemberListClient;
   }>;
   /**
    * Called while no choice is known.
@@ -56,7 +56,7 @@ export interface TakeoverDependencies {
   /** Another connection, whose responses only members can read. It may stay open after the takeover. */
   readonly connectAsNode: () => Promise<HandoverDependencies>;
   /** Stores the identity of the member. With `hasData`, the member must never start without its data again. */
-  readonly begun: (hasData: boolean) => Promise<void>;
+  readonly storeIdentity: (hasData: boolean) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -64,7 +64,7 @@ export interface TakeoverDependencies {
 type Connection = Awaited<ReturnType<TakeoverDependencies["connect"]>>;
 interface FollowerContext {
   readonly conversion: Conversion;
-  readonly handovers: Handovers;
+  readonly handovers: HandoverService;
 }
 type ResponsesByMember = ReadonlyMap<bigint, PeerResponse>;
 
@@ -128,7 +128,7 @@ export class Takeover {
       this.dependencies.connect(),
       this.dependencies.connectAsNode(),
     ]);
-    const handovers = stack.use(new Handovers({ memberId, clusterId }, asNode));
+    const handovers = stack.use(new HandoverService({ memberId, clusterId }, asNode));
     using peers = new TakeoverPeers(
       { self: memberId, clusterId, handleRequest: (question) => this.#handleRequest(question) },
       connection,
@@ -140,25 +140,25 @@ export class Takeover {
       if (this.#choice === undefined) await this.#choose(responses, (question) => peers.broadcast(others, question));
       const choice = this.#choice;
       if (choice?.source === memberId) {
-        handovers.offer(await this.#runAsSource(conversion));
+        handovers.serve(await this.#runAsSource(conversion));
         const resources = stack.move();
         return void clock.setTimer(HANDOVER_SERVE_MS, () => void resources.disposeAsync());
       }
       if (this.#choice === undefined) this.dependencies.checkName?.();
       // A member that took part with this directory has never run, so it needn't wait until the source does.
       const tookPart = choice?.directories.get(memberId) === this.#directoryId;
-      if (tookPart && (await handovers.hasOffer(choice.source)))
+      if (tookPart && (await handovers.isReady(choice.source)))
         return await this.#follow(choice.source, { conversion, handovers });
       this.#logWaiting(responses);
       await pause(PAUSE_MS, clock);
     }
   }
 
-  get #choice(): Choice | undefined {
+  get #choice(): SourceChoice | undefined {
     return this.#record.acceptor.chosen;
   }
 
-  get #report(): Report {
+  get #report(): TakeoverReport {
     const { memberId, last, voters } = this.#directory;
     return {
       memberId,
@@ -171,16 +171,16 @@ export class Takeover {
     };
   }
 
-  #handleRequest(request: BallotQuestion): { readonly report: Report; readonly agrees: boolean } {
+  #handleRequest(request: BallotRequest): { readonly report: TakeoverReport; readonly agrees: boolean } {
     const { acceptor, agrees } = handleBallotRequest(this.#record.acceptor, request);
     this.#saveRecord({ ...this.#record, acceptor });
     return { report: this.#report, agrees };
   }
 
-  #saveChoice(chosen: Choice): void {
+  #saveChoice(chosen: SourceChoice): void {
     this.#saveRecord({ ...this.#record, acceptor: { ...this.#record.acceptor, chosen } });
     const { cluster = this.options.cluster } = chosen;
-    if (cluster !== this.options.cluster) throw new OtherNameError(cluster);
+    if (cluster !== this.options.cluster) throw new OtherClusterNameError(cluster);
   }
 
   #saveRecord(record: TakeoverRecord): void {
@@ -190,9 +190,9 @@ export class Takeover {
   }
 
   /** Learns the choice from another member, or proposes one. */
-  async #choose(responses: ResponsesByMember, broadcast: (question: BallotQuestion) => Promise<ResponsesByMember>): Promise<void> {
+  async #choose(responses: ResponsesByMember, broadcast: (question: BallotRequest) => Promise<ResponsesByMember>): Promise<void> {
     const reports = [this.#report, ...reportsIn(responses)];
-    if (areRestoredApart(reports)) return;
+    if (areFromDifferentSnapshots(reports)) return;
     const { memberId: source } = this.#directory;
     // If all others are empty, nobody else can be chosen. And a restore has no writes that only a majority would have.
     if (this.#restoredRevision !== undefined && responses.values().every(({ kind }) => kind === "empty"))
@@ -231,7 +231,7 @@ export class Takeover {
     // It was down when the others chose. Only the cluster knows whether it has run since then, and the cluster may need its vote.
     const runningIds = running.map(({ id }) => id);
     const list =
-      (await cluster.confirmed()) ??
+      (await cluster.confirmedMembers()) ??
       reportForAwaitedVoter(await cluster.reports(runningIds), ({ id }) => id === memberId);
     if (list === undefined) return false;
     const self = list.members.find(({ id }) => id === memberId);
@@ -243,19 +243,19 @@ export class Takeover {
     return true;
   }
 
-  async #runAsSource(conversion: Conversion): Promise<Offered> {
+  async #runAsSource(conversion: Conversion): Promise<ServedSourceState> {
     const directory = this.#directory;
     this.dependencies.logger.info("taking over the data of etcd", {
       member: hexId(directory.memberId),
       cluster: hexId(directory.clusterId),
       index: directory.last.index,
-      entriesBehindDatabase: directory.behindDatabase.length,
+      entriesBehindDatabase: directory.unappliedEntries.length,
       into: this.options.dataDir,
     });
     const { directories } = this.#choice!;
-    const state = await conversion.asSource();
+    const state = await conversion.finishAsSource();
     await this.#begin(state, directories);
-    const entriesAfter: Offered["entriesAfter"] = (index) => {
+    const entriesAfter: ServedSourceState["entriesAfter"] = (index) => {
       const log = directory.logAfter(index, HANDOVER_FILES_MAX);
       return log?.changes(log.after(index));
     };
@@ -266,7 +266,7 @@ export class Takeover {
   async #findServingSource(
     others: readonly bigint[],
     peers: TakeoverPeers,
-    handovers: Handovers,
+    handovers: HandoverService,
   ): Promise<bigint | undefined> {
     const { clock } = this.dependencies;
     const candidates = this.#choice === undefined ? others : [this.#choice.source];
@@ -274,7 +274,7 @@ export class Takeover {
     for (const endAt = clock.now() + HANDOVER_WAIT_MS; ; await pause(HANDOVER_POLL_MS, clock)) {
       const responses = [...(await peers.broadcast(candidates, { kind: "report" })).values()];
       const readyChecks = candidates.map(async (id) =>
-        (await handovers.hasOffer(id)) ? id : Promise.reject(new Error()),
+        (await handovers.isReady(id)) ? id : Promise.reject(new Error()),
       );
       const source = await Promise.any(readyChecks).catch(() => undefined);
       if (source !== undefined || clock.now() >= endAt) return source;
@@ -298,7 +298,7 @@ export class Takeover {
       `this member gets a snapshot, and doesn't use its own data of etcd: ${ownCopy}`,
     );
     await context.conversion.discard();
-    await this.dependencies.begun(false);
+    await this.dependencies.storeIdentity(false);
   }
 
   /**
@@ -309,8 +309,8 @@ export class Takeover {
   async #ownCopy(
     source: bigint,
     { conversion, handovers }: FollowerContext,
-  ): Promise<{ readonly state: ConvertedState; readonly directories: Choice["directories"] } | string> {
-    const handover = await handovers.fetch(source, await conversion.copied());
+  ): Promise<{ readonly state: ConvertedState; readonly directories: SourceChoice["directories"] } | string> {
+    const handover = await handovers.fetch(source, await conversion.awaitCopiedIndex());
     if (typeof handover === "string") return handover;
     const state = await conversion.finishFromHandover(handover);
     if (state === undefined && this.#restoredRevision !== undefined)
@@ -332,7 +332,7 @@ export class Takeover {
 
   async #begin(
     { position, membership, hash }: ConvertedState,
-    directories: Choice["directories"],
+    directories: SourceChoice["directories"],
   ): Promise<void> {
     const { nodeDir, cluster, name } = this.options;
     const { memberId, clusterId } = this.#directory;
@@ -348,7 +348,7 @@ export class Takeover {
       at: { index, term },
       seed: effectHash,
     });
-    await this.dependencies.begun(true);
+    await this.dependencies.storeIdentity(true);
     this.dependencies.logger.info("took over the data of etcd", {
       revision,
       index,
@@ -385,7 +385,7 @@ export class Takeover {
         `and no member serves as Quorate yet, move ${this.options.dataDir} away on all members, and start them again`
       );
     const reports = [this.#report, ...reportsIn(responses)];
-    if (areRestoredApart(reports)) {
+    if (areFromDifferentSnapshots(reports)) {
       const points = reports.flatMap(({ memberId, restoredRevision }) =>
         restoredRevision === undefined ? [] : `${this.#nameOf(memberId)} has revision ${restoredRevision}`,
       );
@@ -410,7 +410,7 @@ export class Takeover {
   }
 }
 
-function reportsIn(responses: ResponsesByMember, onlyAgreeing = false): readonly Report[] {
+function reportsIn(responses: ResponsesByMember, onlyAgreeing = false): readonly TakeoverReport[] {
   return [...responses.values()].flatMap((response) =>
     response.kind === "report" && (response.agrees || !onlyAgreeing) ? [response.report] : [],
   );

@@ -7,7 +7,7 @@ function secondsFor(bytesPerSecond: number | undefined, etcd: "idle" | "writes",
   let [now, processorMs] = [0, 0];
   const throttle = new Throttle(
     { bytesPerSecond, processors: 2 },
-    { now: () => now, processorMs: () => processorMs },
+    { now: () => now, cpuTimeMs: () => processorMs },
   );
   for (let step = 0; step < 100; step += 1) {
     now += 12;

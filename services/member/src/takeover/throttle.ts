@@ -23,10 +23,10 @@ export class Throttle {
 
   constructor(
     private readonly options: ThrottleOptions,
-    private readonly dependencies: { readonly now: () => number; readonly processorMs: () => number },
+    private readonly dependencies: { readonly now: () => number; readonly cpuTimeMs: () => number },
   ) {
     this.#pacer = new BytePacer(options.bytesPerSecond ?? DEFAULT_BYTES_PER_SECOND, dependencies.now());
-    this.#lastCpuTimeMs = dependencies.processorMs();
+    this.#lastCpuTimeMs = dependencies.cpuTimeMs();
   }
 
   /**
@@ -37,11 +37,11 @@ export class Throttle {
   pauseAfter(step: { readonly bytes: number; readonly index: number; readonly isUrgent: boolean }): number {
     const { bytesPerSecond, processors } = this.options;
     const now = this.dependencies.now();
-    const cpuTimeMs = this.dependencies.processorMs();
+    const cpuTimeMs = this.dependencies.cpuTimeMs();
     if (step.index !== (this.#index ?? step.index)) this.#busyUntil = now + IDLE_MS;
     const usedMs = Math.min(cpuTimeMs - this.#lastCpuTimeMs, STEP_CPU_MS_MAX);
     const limitsCpu = bytesPerSecond === undefined && now < this.#busyUntil && !step.isUrgent;
-    this.#pacer.count(step.bytes, now, limitsCpu ? usedMs / (CPU_FRACTION * processors) : 0);
+    this.#pacer.charge(step.bytes, now, limitsCpu ? usedMs / (CPU_FRACTION * processors) : 0);
     this.#index = step.index;
     this.#lastCpuTimeMs = cpuTimeMs;
     return this.#pacer.waitMs(now);

@@ -2,7 +2,7 @@ import { crc32c, utf8 } from "@quorate/base";
 import type { EtcdChange } from "@quorate/etcd-data";
 import { hashOfVersion } from "@quorate/state-machine";
 import { changeOf } from "./etcd-store";
-import { ROW_BYTES, STEP_BYTES, UnusableCopyError, type HistoryCopy } from "./history-copy";
+import { ROW_OVERHEAD_BYTES, STEP_BYTES, UnusableCopyError, type HistoryCopy } from "./history-copy";
 
 /** The response of etcd's HashKV. */
 export interface EtcdHash {
@@ -21,7 +21,7 @@ export interface EtcdHash {
  * @throws {UnusableCopyError} The copy differs.
  */
 export async function verifyCopy(
-  { database, loader, progress: { revision }, pace }: HistoryCopy,
+  { database, loader, progress: { revision }, afterStep: pace }: HistoryCopy,
   etcdHash: EtcdHash | undefined,
 ): Promise<"overtaken" | "rows" | "hash"> {
   let hash = crc32c(utf8("key"));
@@ -34,7 +34,7 @@ export async function verifyCopy(
         if (row.main > revision) break;
         if (bytes >= STEP_BYTES) return Math.min(history.fractionBefore(row.main), 0.999);
         rows.push(row);
-        bytes += row.row.value.length + ROW_BYTES;
+        bytes += row.row.value.length + ROW_OVERHEAD_BYTES;
         from = { main: row.main, sub: row.sub + 1 };
       }
       return 1;
@@ -51,7 +51,7 @@ export async function verifyCopy(
       if (etcdHash !== undefined && (isCurrent || row.main > etcdHash.compactRevision))
         hash = crc32c(row.row.value, crc32c(row.row.key, hash));
     }
-    await pace({ what: "verifying", bytes, fraction });
+    await pace({ phase: "verifying", bytes, fraction });
   }
   const compactRevision = database.read((store) => store.compactRevision);
   if (compactRevision > revision) return "overtaken";

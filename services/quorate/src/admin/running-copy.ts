@@ -6,12 +6,12 @@ import type { Copy } from "@quorate/lineage";
 /**
  * Describes a running member's copy of the data, from its responses at a client address.
  *
- * @param overview etcd has none. `mayHaveMore` is then set, because the end of the log is unknown.
+ * @param overview etcd has none. `mayHaveLongerLog` is then set, because the end of the log is unknown.
  */
 export function runningCopy(
   { memberId, clusterId, term, raftIndex }: MemberStatus,
   overview: Overview | undefined,
-): Copy & { readonly mayHaveMore: boolean } {
+): Copy & { readonly mayHaveLongerLog: boolean } {
   const machine = overview?.members.find(({ id }) => id === hexId(memberId))?.state?.machine;
   const [current = { clusterId }, ...ancestors] = (machine?.histories ?? []).map((history) => ({
     ...history,
@@ -21,7 +21,7 @@ export function runningCopy(
     lineage: { ...current, ancestors },
     // If the last entry is unknown, assume the member's current term, which no entry exceeds. So another copy never wins against one that may be more up to date.
     last: machine?.lastEntry ?? { term, index: raftIndex },
-    mayHaveMore: machine?.lastEntry === undefined,
+    mayHaveLongerLog: machine?.lastEntry === undefined,
     committed: { index: raftIndex },
   };
 }

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import { AccessError, QuorateError } from "@quorate/client";
-import { keepingLeases } from "./kept-leases";
+import { writeKeepingLeases } from "./kept-leases";
 
 const KEY = utf8("k");
 const MISSING = new QuorateError("INVALID_ARGUMENT", "etcdserver: key not found", "definite", {
@@ -15,7 +15,7 @@ async function putsAfter(reads: (number | Error)[], exists: boolean): Promise<bo
     const read = reads.shift();
     return read instanceof Error ? Promise.reject(read) : Promise.resolve({ count: read });
   };
-  await keepingLeases({ range } as never, [KEY], (keepsLease) => {
+  await writeKeepingLeases({ range } as never, [KEY], (keepsLease) => {
     puts.push(keepsLease(KEY));
     return keepsLease(KEY) && !exists ? Promise.reject(MISSING) : Promise.resolve();
   });

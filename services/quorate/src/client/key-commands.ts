@@ -13,7 +13,7 @@ import { withClient } from "../connection/connection";
 import { renderDelete, renderPut, renderRange, renderTransaction } from "../output/kv-output";
 import { printCall } from "../connection/printed-call";
 import type { Dialect } from "./dialect";
-import { keepingLeases } from "./kept-leases";
+import { writeKeepingLeases } from "./kept-leases";
 import { keepsLeaseByDefault, putOptions, type PutFlags } from "./put-flags";
 import {
   deletedRange,
@@ -59,7 +59,7 @@ export function putCommand(dialect: Dialect): Command {
       await printCall(
         flags,
         (client, call) =>
-          keepingLeases(client, keepsLeaseByDefault(flags, dialect) ? [key] : [], (keepsLease) =>
+          writeKeepingLeases(client, keepsLeaseByDefault(flags, dialect) ? [key] : [], (keepsLease) =>
             client.put(key, content, { ...options, ...(keepsLease(key) && { ignoreLease: true }), ...call }),
           ),
         (result, format) => renderPut(resultEscaper(flags, format)(result), format),
@@ -151,7 +151,7 @@ export function txnCommand(dialect: Dialect, render: typeof renderTransaction = 
       await printCall(
         flags,
         async (client, call) => {
-          const result = await keepingLeases(client, keys, (keepsLease) => {
+          const result = await writeKeepingLeases(client, keys, (keepsLease) => {
             const { conditions, then, otherwise } = parseTransaction(text, { ...rules, keepsLease });
             return client
               .txn()

@@ -14,7 +14,7 @@ import { parseOutputFormat } from "../output/output-format";
 import { printCall, withHeader, withKnownFormat } from "../connection/printed-call";
 import { RelayedError } from "../terminal/command-error";
 import { wholeNumber } from "../terminal/whole-number";
-import { repeatUntil } from "../connection/retries";
+import { retryUntilDeadline } from "../connection/retries";
 import type { Dialect } from "./dialect";
 
 /** `quorate lease …`, with the commands of `etcdctl lease`. */
@@ -66,7 +66,7 @@ function keepAliveCommand(dialect: Dialect): Command {
           // Like etcdctl, keep retrying through an outage for as long as the lease may still be alive.
           let aliveUntil = -Infinity;
           for (;;) {
-            const { result: renewed, header } = await repeatUntil(aliveUntil, () =>
+            const { result: renewed, header } = await retryUntilDeadline(aliveUntil, () =>
               withHeader((options) => client.keepAliveOnce(id, options)),
             );
             if (renewed.ttlSeconds <= 0) break;

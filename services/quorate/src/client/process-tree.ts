@@ -50,7 +50,7 @@ export class ProcessTree implements Disposable {
   }
 
   /** This process, as of the last call of `running`. */
-  get own(): ProcessEntry | undefined {
+  get self(): ProcessEntry | undefined {
     return this.#self;
   }
 

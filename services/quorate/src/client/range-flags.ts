@@ -144,16 +144,16 @@ export function rangeOptions(flags: GetFlags, dialect: Dialect = "quorate"): Ran
   }
   const order = parseSortOrder(flags.order);
   return {
-    revision: unlessZero("--rev", flags.rev),
+    revision: parseNonZeroFlag("--rev", flags.rev),
     // To etcdctl a limit of 0 means none.
-    limit: unlessZero("--limit", flags.limit, dialect === "etcdctl" ? 0 : 1),
+    limit: parseNonZeroFlag("--limit", flags.limit, dialect === "etcdctl" ? 0 : 1),
     keysOnly: flags.keysOnly ?? false,
     countOnly: flags.countOnly ?? false,
     serializable: isSerializable(flags.consistency),
-    minModRevision: unlessZero("--min-mod-rev", flags.minModRev),
-    maxModRevision: unlessZero("--max-mod-rev", flags.maxModRev),
-    minCreateRevision: unlessZero("--min-create-rev", flags.minCreateRev),
-    maxCreateRevision: unlessZero("--max-create-rev", flags.maxCreateRev),
+    minModRevision: parseNonZeroFlag("--min-mod-rev", flags.minModRev),
+    maxModRevision: parseNonZeroFlag("--max-mod-rev", flags.maxModRev),
+    minCreateRevision: parseNonZeroFlag("--min-create-rev", flags.minCreateRev),
+    maxCreateRevision: parseNonZeroFlag("--max-create-rev", flags.maxCreateRev),
     sortBy,
     order,
   };
@@ -164,7 +164,7 @@ export function rangeOptions(flags: GetFlags, dialect: Dialect = "quorate"): Ran
  *
  * @throws {CommandError} It isn't a whole number of at least `min`.
  */
-export function unlessZero(flag: string, text: string | undefined, min = 0): number | undefined {
+export function parseNonZeroFlag(flag: string, text: string | undefined, min = 0): number | undefined {
   return text === undefined ? undefined : wholeNumber(flag, text, { min }) || undefined;
 }
 

@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { messageOf, pause } from "@quorate/base";
 import type { HeldLock } from "@quorate/client";
-import { systemReason } from "@quorate/options";
+import { describeFileError } from "@quorate/options";
 import { CommandError } from "../terminal/command-error";
 import { signalExitCode } from "../terminal/interruption";
 import { ProcessTree } from "./process-tree";
@@ -42,10 +42,10 @@ export async function runCommand(
     await once(child, "exit");
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
-    const reason = code === "ENOENT" ? "there is no such program" : systemReason(cause);
+    const reason = code === "ENOENT" ? "there is no such program" : describeFileError(cause);
     throw new CommandError(`Cannot run ${program}: ${reason}.`, 1, { cause });
   }
-  const signal = await command.untilOthersEnded(awaitsBackground);
+  const signal = await command.waitForDescendants(awaitsBackground);
   // A command whose background work was interrupted hasn't succeeded.
   if (child.exitCode === 0 && signal !== undefined) return signalExitCode(signal);
   return child.exitCode ?? signalExitCode(child.signalCode ?? "SIGKILL");
@@ -81,7 +81,7 @@ class RunningCommand implements Disposable {
    * @returns The signal that has interrupted this wait, unless one had come before.
    * @throws {CommandError} The command was terminated because of the lock.
    */
-  async untilOthersEnded(awaitsBackground: boolean): Promise<NodeJS.Signals | undefined> {
+  async waitForDescendants(awaitsBackground: boolean): Promise<NodeJS.Signals | undefined> {
     const wasInterrupted = this.#signal !== undefined;
     // A process that forks and exits during a scan can hide its child from that scan, so two in a row must be empty.
     for (let emptyScans = 0, pauses = 0; emptyScans < 2;) {
@@ -89,7 +89,7 @@ class RunningCommand implements Disposable {
       const isStopping = this.#killAt < Infinity;
       const remaining = this.tree
         .running(this.child.pid)
-        .filter(({ session }) => isStopping || (awaitsBackground && session === this.tree.own?.session));
+        .filter(({ session }) => isStopping || (awaitsBackground && session === this.tree.self?.session));
       emptyScans = remaining.length === 0 ? emptyScans + 1 : 0;
       if (remaining.length === 0) continue;
       if (pauses === 1 && !isStopping) {
@@ -122,7 +122,7 @@ class RunningCommand implements Disposable {
     this.tree.running(this.child.pid);
     // A terminal has sent Ctrl-C to the command too.
     const isFromTerminal =
-      signal === "SIGINT" && process.stdin.isTTY && this.tree.own?.isInForeground !== false;
+      signal === "SIGINT" && process.stdin.isTTY && this.tree.self?.isInForeground !== false;
     if (!isFromTerminal) this.#send(signal);
   }
 

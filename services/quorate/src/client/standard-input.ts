@@ -2,7 +2,7 @@ import { FileTooLargeError, readSmallLines, readSmallStream } from "@quorate/fil
 import { usageError } from "../terminal/command-error";
 import { bytesToArg } from "../terminal/word-bytes";
 import { transactionText } from "./txn-text";
-import { trimmed } from "./txn-words";
+import { trimGoSpace } from "./txn-words";
 
 /** etcdctl's titles of the three blocks. */
 const TITLES = ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"];
@@ -47,7 +47,7 @@ export async function readTransaction(isInteractive: boolean): Promise<string> {
     length += line.length + LINE_OVERHEAD_BYTES;
     if (length > TEXT_BYTES_MAX) refuseInput(new FileTooLargeError(TEXT_BYTES_MAX, "it"));
     lines.push(line);
-    if (trimmed(line) !== "") continue;
+    if (trimGoSpace(line) !== "") continue;
     blocks += 1;
     if (blocks === TITLES.length) break;
     printTitle();

@@ -1,4 +1,4 @@
-import { editedText, detectTextEncoding } from "@quorate/base";
+import { decodeTextFile, detectTextEncoding } from "@quorate/base";
 import {
   compare,
   operation,
@@ -23,7 +23,7 @@ import {
   type DeleteFlags,
   type GetFlags,
 } from "./range-flags";
-import { trimmed, unquoted, splitLine } from "./txn-words";
+import { trimGoSpace, unquote, splitLine } from "./txn-words";
 import { wholeNumber } from "../terminal/whole-number";
 
 export interface TransactionRules {
@@ -36,7 +36,7 @@ export interface TransactionRules {
 
 /** Decodes a file as editors save it. Unless it is UTF-16, its bytes are kept, and so is a CR in a file whose lines end with LF. */
 export function transactionText(bytes: Buffer): string {
-  if (detectTextEncoding(bytes) !== "utf-8") return editedText(bytes);
+  if (detectTextEncoding(bytes) !== "utf-8") return decodeTextFile(bytes);
   const text = bytesToArg(bytes);
   return text.includes("\n") ? text : text.replaceAll("\r", "\n");
 }
@@ -63,7 +63,7 @@ export function parseTransaction(
   for (const line of text
     .replace(/^\ufeff/, "")
     .split("\n")
-    .map(trimmed)) {
+    .map(trimGoSpace)) {
     if (line !== "") blocks.at(-1)!.push(line);
     else blocks.push([]);
   }
@@ -133,7 +133,7 @@ function parseCondition(line: string): Condition {
 
 /** Unquotes the key or value of a condition. etcdctl accepts Go's backquotes in conditions, but not in operations. */
 function operand(text: string): string {
-  return /^`([^`]*)`$/.exec(text)?.[1] ?? unquoted(text);
+  return /^`([^`]*)`$/.exec(text)?.[1] ?? unquote(text);
 }
 
 /** Flags with a value: `--limit=5` or `--limit 5`. The others are switches: `--prefix` or `--prefix=false`. */
@@ -168,7 +168,7 @@ function parseOperation(line: string, { dialect, keepsLease }: TransactionRules)
   const etcdctlFlags = OPERATION_FLAGS.get(verb);
   if (etcdctlFlags === undefined) throw usageError("It does not begin with put, get or del.");
   const allowed = [...etcdctlFlags, ...((dialect === "quorate" && QUORATE_ONLY_FLAGS.get(verb)) || [])];
-  const { flags, positional, dashed: flagLikeArg } = splitArgs(args, allowed);
+  const { flags, positional, flagLikeArg } = splitArgs(args, allowed);
   const [key, second, ...surplus] = positional.map(argToBytes);
   if (surplus.length > 0) throw usageError("It has too many words. Put text with spaces in quotes.");
   // A misspelt flag must not become the start of a range.
@@ -196,7 +196,7 @@ interface SplitArgs {
   readonly flags: PutFlags & GetFlags & DeleteFlags;
   readonly positional: readonly string[];
   /** The first positional argument before `--` that begins with a dash. */
-  readonly dashed: string | undefined;
+  readonly flagLikeArg: string | undefined;
 }
 
 function splitArgs(args: readonly string[], allowed: readonly string[]): SplitArgs {
@@ -216,11 +216,11 @@ function splitArgs(args: readonly string[], allowed: readonly string[]): SplitAr
     flags[field] = flagValue(name, takesNext ? (args[index] ?? "") : value);
   }
   const flagLikeArg = positional.find((arg) => /^-./s.test(arg));
-  return { flags, positional: [...positional, ...args.slice(index + 1)], dashed: flagLikeArg };
+  return { flags, positional: [...positional, ...args.slice(index + 1)], flagLikeArg };
 }
 
 function flagValue(name: string, text = "true"): string | boolean {
-  const value = VALUE_FLAGS.has(name) ? unquoted(text) : goBoolean(text);
+  const value = VALUE_FLAGS.has(name) ? unquote(text) : goBoolean(text);
   if (value === undefined) throw usageError(`--${name} "${text}" is neither true nor false.`);
   return value;
 }

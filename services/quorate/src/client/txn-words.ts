@@ -19,7 +19,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 const SPACE = /\p{White_Space}/u;
 
 /** Removes what Go counts as space around a line. JavaScript's `trim` would also remove U+FEFF from the end of a value. */
-export function trimmed(line: string): string {
+export function trimGoSpace(line: string): string {
   let start = 0;
   let end = line.length;
   while (start < end && SPACE.test(line[start]!)) start += 1;
@@ -33,7 +33,7 @@ export function trimmed(line: string): string {
  * @throws {CommandError} A quote is not closed, or an escape is unknown.
  */
 export function splitLine(line: string): string[] {
-  return (line.match(WORD) ?? []).map(unquoted);
+  return (line.match(WORD) ?? []).map(unquote);
 }
 
 /**
@@ -41,7 +41,7 @@ export function splitLine(line: string): string[] {
  *
  * @throws {CommandError} A quote is not closed, or an escape is unknown.
  */
-export function unquoted(arg: string): string {
+export function unquote(arg: string): string {
   if (!/^["']/.test(arg)) return arg;
   if (!QUOTED.test(arg)) throw usageError(`The quote of ${arg} is not closed at its end.`);
   const inner = arg.slice(1, -1);

@@ -22,7 +22,7 @@ import {
   type JsonObject,
   type OutputFormat,
 } from "../output/output-format";
-import { keyRange, refusePrefixAsKey, unlessZero, type KeyFlags } from "./range-flags";
+import { keyRange, refusePrefixAsKey, parseNonZeroFlag, type KeyFlags } from "./range-flags";
 import { hexOption, resultEscaper, type HexFlags } from "../output/simple-text";
 
 export interface WatchFlags extends OutputFlags, KeyFlags, HexFlags {
@@ -50,7 +50,7 @@ export function watchCommand(): Command {
 export async function printEvents(range: KeyRange, flags: WatchFlags): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
   const escapeResult = resultEscaper(flags, format);
-  const fromRevision = unlessZero("--rev", flags.rev?.trim() || undefined);
+  const fromRevision = parseNonZeroFlag("--rev", flags.rev?.trim() || undefined);
   const options = { fromRevision, previous: flags.prevKv ?? false, onInterrupted: warnOfInterruption };
   await withClient({ ...flags, isOverviewOptional: true, followsQuorum: true }, async (client) => {
     await requireReachable(client);

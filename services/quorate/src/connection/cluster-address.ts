@@ -30,5 +30,5 @@ export interface ClusterAddress {
   readonly isDevelopment: boolean;
   readonly flags: ConnectionFlags;
   /** True if the credentials in `flags` were discovered on this machine, and not given by the user. They may be those of an earlier member. */
-  readonly isLoginFound: boolean;
+  readonly isLoginDiscovered: boolean;
 }

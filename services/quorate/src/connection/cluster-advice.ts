@@ -1,7 +1,7 @@
 import type { Member, MemberStatus, QuorateClient } from "@quorate/client";
 import {
-  cutOffProblem,
-  majorityProblem,
+  partitionProblem,
+  blockedQuorumProblem,
   noLeaderProblem,
   groupBySite,
   getRemedyContext,
@@ -11,8 +11,8 @@ import {
   type SiteOverview,
 } from "@quorate/inspection";
 import { brokerCountAdvice, voterCountAdvice, type Advice } from "@quorate/options";
-import { independentBrokers } from "@quorate/transport-nats";
-import type { ReachedCluster } from "./connection";
+import { countIndependentBrokers } from "@quorate/transport-nats";
+import type { ConnectionInfo } from "./connection";
 
 const BROKER_TIMEOUT_MS = 1000;
 /** The timeout of an overview request. It is long, because a gateway first waits for unresponsive members. */
@@ -26,9 +26,9 @@ const WITHOUT_LEADER =
 export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">): Promise<Advice> {
   const overview = await client.inspection.overview({ timeoutMs: OVERVIEW_TIMEOUT_MS }).catch(() => undefined);
   if (overview !== undefined && getRemedyContext(overview).hasLeader)
-    return cutOffProblem(overview.members.filter(({ role }) => role === "leader"));
+    return partitionProblem(overview.members.filter(({ role }) => role === "leader"));
   const { text, remedy } =
-    (overview && (majorityProblem(overview) ?? lostClaimProblem(overview))) ??
+    (overview && (blockedQuorumProblem(overview) ?? lostClaimProblem(overview))) ??
     noLeaderProblem(overview?.members);
   return { text, remedy: `${remedy} ${WITHOUT_LEADER}` };
 }
@@ -37,7 +37,7 @@ export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">
 export async function statusRemarks(
   client: Pick<QuorateClient, "members" | "inspection">,
   status: Pick<MemberStatus, "leaderId" | "witness">,
-  connection: ReachedCluster,
+  connection: ConnectionInfo,
 ): Promise<{ readonly advice: Advice[]; readonly sites: SiteOverview[] }> {
   if (status.leaderId === 0n) return { advice: [await leaderlessAdvice(client)], sites: [] };
   const [members, overview] = await Promise.all([
@@ -59,11 +59,11 @@ export async function statusRemarks(
  */
 export async function clusterAdvice(
   members: readonly Pick<Member, "isLearner">[],
-  { servers, isDevelopment, tls }: ReachedCluster,
+  { servers, isDevelopment, tls }: ConnectionInfo,
   { witness }: Pick<MemberStatus, "witness"> = {},
 ): Promise<Advice[]> {
   const voters = members.filter(({ isLearner }) => !isLearner).length;
-  const brokers = isDevelopment ? undefined : await independentBrokers(servers, BROKER_TIMEOUT_MS, tls);
+  const brokers = isDevelopment ? undefined : await countIndependentBrokers(servers, BROKER_TIMEOUT_MS, tls);
   return [
     voterCountAdvice(voters, witness !== undefined),
     brokers === undefined ? undefined : brokerCountAdvice(voters, brokers),

@@ -20,7 +20,7 @@ import { flagOf } from "../terminal/command-name";
 import type { ClusterAddress, ConnectionFlags } from "./cluster-address";
 import { DATA_DIR_DEFAULT, readClusterFile, serviceCredentialsPath, type ClusterFile } from "./cluster-file";
 import { adminDirectory, readableMember, type AdminDirectory, type InstalledMember } from "./installation";
-import { clusterAt, isListening, localCluster, type FoundCluster } from "./local-cluster";
+import { clusterAt, isListening, localCluster, type DiscoveredCluster } from "./local-cluster";
 
 const DEFAULT_TIMEOUT_SECONDS = 5;
 
@@ -113,7 +113,7 @@ export async function resolveClusterAddress(
     timeoutMs,
     isDevelopment,
     flags: { ...flags, ...(brokerCredentials !== undefined && { brokerCredentials }) },
-    isLoginFound: brokerCredentials !== undefined,
+    isLoginDiscovered: brokerCredentials !== undefined,
   };
 }
 
@@ -143,7 +143,7 @@ function developmentCredentials(dataDir: string, user: MemberUser): string | und
   return user === "backup" && existsSync(path) ? path : undefined;
 }
 
-async function discoverCluster(flags: ConnectionFlags, devCluster: ClusterFile | undefined): Promise<FoundCluster> {
+async function discoverCluster(flags: ConnectionFlags, devCluster: ClusterFile | undefined): Promise<DiscoveredCluster> {
   const { natsUrl: servers = devCluster?.natsUrl, cluster = devCluster?.cluster } = flags;
   if (servers === undefined) return await localCluster(cluster, flags);
   return { servers, cluster: cluster ?? (await clusterAt(servers, flags)) };

@@ -10,7 +10,7 @@ import { DeniedRequest } from "./denied-request";
 import { brokerError } from "./unreachable-broker";
 
 /** How a command is connected to its cluster. */
-export interface ReachedCluster {
+export interface ConnectionInfo {
   /** The brokers' addresses. None if the cluster was reached at a client address. */
   readonly servers: readonly string[];
   readonly tls?: BrokerTlsSettings;
@@ -30,7 +30,7 @@ export interface ReachedCluster {
  */
 export async function withClient<T>(
   flags: ConnectionFlags,
-  action: (client: QuorateClient, connection: ReachedCluster) => Promise<T>,
+  action: (client: QuorateClient, connection: ConnectionInfo) => Promise<T>,
 ): Promise<T> {
   const endpoints = resolveEndpointFlags(flags, process.env);
   if (endpoints !== undefined) return await withEndpoints(endpoints, action);
@@ -61,7 +61,7 @@ async function loginOf(
  */
 export async function withEndpoints<T>(
   flags: ConnectionFlags & { readonly endpoints: string },
-  action: (client: QuorateClient, connection: ReachedCluster) => Promise<T>,
+  action: (client: QuorateClient, connection: ConnectionInfo) => Promise<T>,
   env: NodeJS.ProcessEnv = process.env,
 ): Promise<T> {
   using pool = new EndpointPool(endpointSettings(flags));
@@ -78,16 +78,16 @@ export async function withEndpoints<T>(
 }
 
 /** Connects with the login that was discovered on this machine. If the broker rejects it, connects without a login. */
-export async function withFoundLogin<T>(
+export async function withDiscoveredLogin<T>(
   address: ClusterAddress,
   connect: (address: ClusterAddress) => Promise<T>,
 ): Promise<T> {
   try {
     return await connect(address);
   } catch (error) {
-    if (!address.isLoginFound || (error as { code?: unknown }).code !== "broker-refused") throw error;
+    if (!address.isLoginDiscovered || (error as { code?: unknown }).code !== "broker-refused") throw error;
     const { brokerCredentials: _refused, ...flags } = address.flags;
-    return await connect({ ...address, flags, isLoginFound: false });
+    return await connect({ ...address, flags, isLoginDiscovered: false });
   }
 }
 
@@ -96,7 +96,7 @@ async function connect(
   { denied, credentials }: { readonly denied: DeniedRequest; readonly credentials: Credentials | undefined },
 ): Promise<QuorateClient> {
   try {
-    return await withFoundLogin(address, ({ servers, cluster, timeoutMs, flags }) => {
+    return await withDiscoveredLogin(address, ({ servers, cluster, timeoutMs, flags }) => {
       const { brokerCredentials, brokerTrustedCaFile, brokerCertFile, brokerKeyFile } = flags;
       const tls = { trustedCaFile: brokerTrustedCaFile, certFile: brokerCertFile, keyFile: brokerKeyFile };
       return QuorateClient.connect(
@@ -111,7 +111,7 @@ async function connect(
           ...(Object.values(tls).some((file) => file !== undefined) && { tls }),
           onDenied: (subject) => {
             const isOptional = flags.isOverviewOptional === true && subject.endsWith(".maintenance.overview");
-            if (!isOptional) denied.notice(subject);
+            if (!isOptional) denied.reportDenied(subject);
           },
         },
         {

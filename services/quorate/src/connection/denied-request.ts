@@ -12,7 +12,7 @@ export class DeniedRequest {
   }
 
   /** Call this with each subject that the broker refuses. */
-  notice(subject: string): void {
+  reportDenied(subject: string): void {
     const message =
       `The broker does not allow this user to use ${subject}, so nothing was changed. ` +
       (INBOX.test(subject)

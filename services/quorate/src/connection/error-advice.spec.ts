@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/client";
-import { adviceOn, needsLook } from "./error-advice";
+import { adviceOn, needsDiagnosis } from "./error-advice";
 
 describe("the advice on errors of the cluster", () => {
   it.each([
@@ -22,8 +22,8 @@ describe("the advice on errors of the cluster", () => {
   });
 
   it("needs a look at the cluster after a timeout", () => {
-    expect(needsLook({ code: "UNAVAILABLE", failure: "timeout" })).toBe(true);
-    expect(needsLook({ code: "NOT_FOUND", failure: "member-not-found" })).toBe(false);
-    expect(needsLook({ code: "DEADLINE_EXCEEDED", failure: "answers-lost" })).toBe(false);
+    expect(needsDiagnosis({ code: "UNAVAILABLE", failure: "timeout" })).toBe(true);
+    expect(needsDiagnosis({ code: "NOT_FOUND", failure: "member-not-found" })).toBe(false);
+    expect(needsDiagnosis({ code: "DEADLINE_EXCEEDED", failure: "answers-lost" })).toBe(false);
   });
 });

@@ -1,5 +1,5 @@
 import type { QuorateError, Failure } from "@quorate/client";
-import { failureNamed } from "@quorate/client/internal";
+import { identifyFailure } from "@quorate/client/internal";
 import { commandName } from "../terminal/command-name";
 
 /** What to do after an error of the cluster. `quorate` stands for the name of this command. */
@@ -37,20 +37,20 @@ const ADVICE: Partial<Record<Failure, string>> = {
 };
 
 /** Returns the name of the cluster failure that caused an error, even if a command has wrapped the error, or has used etcd's message itself. */
-export function failureBehind(error: unknown): Failure | undefined {
+export function underlyingFailure(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
   const { failure } = error as Partial<QuorateError>;
-  return failure ?? failureNamed(undefined, error.message) ?? failureBehind(error.cause);
+  return failure ?? identifyFailure(undefined, error.message) ?? underlyingFailure(error.cause);
 }
 
 /** Returns what to do after an error, or `undefined` if its text says enough. */
 export function adviceOn(error: Error): string | undefined {
-  const failure = failureBehind(error);
+  const failure = underlyingFailure(error);
   return failure && ADVICE[failure]?.replaceAll("`quorate ", `\`${commandName()} `);
 }
 
 /** Returns true if the error doesn't show why the call failed, so that the cluster must be queried to find out. */
-export function needsLook({ code, failure }: Pick<QuorateError, "code" | "failure">): boolean {
+export function needsDiagnosis({ code, failure }: Pick<QuorateError, "code" | "failure">): boolean {
   if (failure === "answers-lost") return false; // the message explains it
   return code === "DEADLINE_EXCEEDED" || failure === "timeout" || failure === "no-leader";
 }

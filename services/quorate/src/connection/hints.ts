@@ -5,12 +5,12 @@ import { DATA_DIR_DEFAULT } from "./cluster-file";
 /** Returns the command line `quorate ARGS` for the development cluster in `dataDir`, ready to paste. */
 export function devClusterCommand(dataDir: string, args: string, cwd = process.cwd()): string {
   const flag =
-    dataDir === resolve(cwd, DATA_DIR_DEFAULT) ? "" : ` --data-dir ${shellQuote(shownPath(dataDir, cwd))}`;
+    dataDir === resolve(cwd, DATA_DIR_DEFAULT) ? "" : ` --data-dir ${shellQuote(displayPath(dataDir, cwd))}`;
   return `${commandName()} ${args}${flag}`;
 }
 
 /** Returns the path relative to `cwd` if it is below that, and otherwise the absolute path. */
-export function shownPath(path: string, cwd = process.cwd()): string {
+export function displayPath(path: string, cwd = process.cwd()): string {
   const relativePath = relative(cwd, path);
   return relativePath === "" || relativePath.startsWith("..") ? path : relativePath;
 }

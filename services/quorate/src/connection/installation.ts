@@ -27,7 +27,7 @@ export interface BackupAccess extends Pick<KnownBackups, "target" | "encryptionK
 /** The member that `quorate init` and its `install.sh` have set up on this machine. */
 export interface InstalledMember {
   /** The directory of its settings. */
-  readonly home: string;
+  readonly configDir: string;
   /** The name of its systemd unit. */
   readonly unit: string;
   readonly cluster: string;
@@ -66,7 +66,7 @@ export function installedMember(root = "/"): InstalledMember | undefined {
   const configDir = dirname(generated);
   const { uid, gid } = statSync(generated);
   return {
-    home: configDir,
+    configDir,
     unit,
     cluster,
     name,
@@ -88,7 +88,7 @@ let cachedAdmin: ReturnType<typeof readAdminDirectory> | undefined;
  *
  * @returns What {@link adminDirectory} returns from now on. The caller may replace its paths.
  */
-export function keepInstallation(): AdminDirectory | undefined {
+export function cacheInstallation(): AdminDirectory | undefined {
   cachedMember = readableMember();
   const path = process.env["QUORATE_ADMIN_DIR"];
   try {

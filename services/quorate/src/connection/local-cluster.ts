@@ -10,7 +10,7 @@ import { installedMember } from "./installation";
 
 const PROBE_TIMEOUT_MS = 500;
 
-export interface FoundCluster {
+export interface DiscoveredCluster {
   /** Address of a broker. */
   readonly servers: string;
   readonly cluster: string;
@@ -34,7 +34,7 @@ export async function localCluster(
   requestedName: string | undefined,
   flags: ConnectionFlags,
   urls: readonly string[] = NATS_PORTS.map(localNatsUrl),
-): Promise<FoundCluster> {
+): Promise<DiscoveredCluster> {
   const brokers = await probeBrokers(urls);
   if (brokers.length === 0)
     throw new CommandError(
@@ -112,7 +112,7 @@ function isRefused(cause: unknown): boolean {
 }
 
 /** Returns the addresses at which applications reach `servers` and the brokers that are connected to them, separated by commas. */
-export async function brokersAround(servers: readonly string[], tls?: BrokerTlsSettings): Promise<string> {
+export async function allBrokerAddresses(servers: readonly string[], tls?: BrokerTlsSettings): Promise<string> {
   const infos = await Promise.all(
     servers.map((url) => fetchBrokerInfo(url, PROBE_TIMEOUT_MS, tls).catch(() => undefined)),
   );

@@ -5,7 +5,7 @@ import { findRespondingClusters } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
 import { resolveClusterAddress, resolveEndpointFlags } from "./cluster-resolver";
 import { withClient } from "./connection";
-import { failureBehind } from "./error-advice";
+import { underlyingFailure } from "./error-advice";
 import { findUnresponsiveMembers } from "./silent-home";
 
 const STATUS_TIMEOUT_MS = 2000;
@@ -53,7 +53,7 @@ export async function diagnoseTimeout(connectionFlags: ConnectionFlags): Promise
 
 /** Returns the client library's explanation of why no response arrives, if it has one. */
 function lostResponsesExplanation(error: unknown): string | undefined {
-  if (failureBehind(error) !== "answers-lost") return undefined;
+  if (underlyingFailure(error) !== "answers-lost") return undefined;
   return messageOf(error).replace("context deadline exceeded: ", "");
 }
 

@@ -3,7 +3,7 @@ import type { CallOptions, QuorateClient, ResponseHeader } from "@quorate/client
 import { parseOutputFormat, type OutputFormat } from "../output/output-format";
 import { usageError } from "../terminal/command-error";
 import type { OutputFlags } from "./cluster-command";
-import { withClient, type ReachedCluster } from "./connection";
+import { withClient, type ConnectionInfo } from "./connection";
 
 export type Renderer<T> = (result: T, format: OutputFormat, header: ResponseHeader) => Uint8Array;
 
@@ -18,7 +18,7 @@ export async function withHeader<T>(
   return { result, header };
 }
 
-type Call<T> = (client: QuorateClient, options: CallOptions, connection: ReachedCluster) => Promise<T>;
+type Call<T> = (client: QuorateClient, options: CallOptions, connection: ConnectionInfo) => Promise<T>;
 
 /** Calls the cluster, and prints the result in the format of `-w`. `call` must pass the options to the request whose response header is to be printed. */
 export async function printCall<T>(flags: OutputFlags, call: Call<T>, render: Renderer<T>): Promise<void> {

@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/client";
-import { repeatUntil, withRetries } from "./retries";
+import { retryUntilDeadline, withRetries } from "./retries";
 
 beforeEach(() => void jest.useFakeTimers());
 afterEach(() => void jest.useRealTimers());
@@ -15,7 +15,7 @@ describe("repeatUntil", () => {
       performance.now() < start + outageMs
         ? Promise.reject(new QuorateError(code, "no", "definite"))
         : Promise.resolve("renewed");
-    const result = repeatUntil(start + 30_000, renew).catch((error: QuorateError) => error.code);
+    const result = retryUntilDeadline(start + 30_000, renew).catch((error: QuorateError) => error.code);
     await jest.advanceTimersByTimeAsync(60_000);
     expect(await result).toBe(expected);
   });

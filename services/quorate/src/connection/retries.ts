@@ -62,7 +62,7 @@ export async function withRetries<T>(call: (options: CallOptions) => Promise<T>)
 }
 
 /** Retries a call after temporary errors, until `performance.now()` reaches `deadline`. The call must be idempotent. */
-export async function repeatUntil<T>(deadline: number, call: () => Promise<T>): Promise<T> {
+export async function retryUntilDeadline<T>(deadline: number, call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await call();

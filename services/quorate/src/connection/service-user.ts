@@ -18,7 +18,7 @@ import { join } from "node:path";
 import { homeProfileFiles, useHomeProfileFiles } from "@quorate/backup";
 import { readSmallFile } from "@quorate/files";
 import { becomeUser, type Owner } from "@quorate/member";
-import { keepInstallation } from "./installation";
+import { cacheInstallation } from "./installation";
 
 const FILE_FLAGS = [
   ...["cacert", "cert", "key", "encryptionKeyFile"],
@@ -37,7 +37,7 @@ const FILE_VARIABLES = [
  */
 export async function becomeServiceUser(owner: Owner, flags: object = {}): Promise<void> {
   if (process.getuid?.() !== 0 || owner.uid === 0) return;
-  const admin = keepInstallation();
+  const admin = cacheInstallation();
   const profiles = { ...homeProfileFiles() };
   const pathSources: readonly (readonly [object, readonly string[]])[] = [
     [flags, FILE_FLAGS],
@@ -55,7 +55,7 @@ export async function becomeServiceUser(owner: Owner, flags: object = {}): Promi
   );
   await becomeUser(owner);
   for (const { holder, name, given: path, copy } of files)
-    if (copy !== undefined && (copy.isOnlyOne || !isReadable(path))) Reflect.set(holder, name, copy.path);
+    if (copy !== undefined && (copy.wasPipe || !isReadable(path))) Reflect.set(holder, name, copy.path);
   useHomeProfileFiles(profiles);
 }
 
@@ -67,7 +67,7 @@ export async function becomeServiceUser(owner: Owner, flags: object = {}): Promi
 function copyToUnlinkedFile(
   path: string,
   { uid, gid }: Owner,
-): { readonly path: string; readonly isOnlyOne: boolean } | undefined {
+): { readonly path: string; readonly wasPipe: boolean } | undefined {
   try {
     const stats = statSync(path);
     const content = readSmallFile(path);
@@ -76,7 +76,7 @@ function copyToUnlinkedFile(
     writeSync(file, content, 0, content.length, 0);
     fchownSync(file, uid, gid);
     fchmodSync(file, (stats.mode & 0o777) | 0o400); // keep the mode, so that a world-readable secret is still rejected
-    return { path: `/dev/fd/${file}`, isOnlyOne: !stats.isFile() };
+    return { path: `/dev/fd/${file}`, wasPipe: !stats.isFile() };
   } catch {
     return undefined;
   }

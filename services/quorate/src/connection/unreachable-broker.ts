@@ -3,7 +3,7 @@ import { hideCredentials, messageOf } from "@quorate/base";
 import { BrokerAccessError, BrokerClosedError, BrokerTlsError } from "@quorate/transport-nats";
 import { CommandError } from "../terminal/command-error";
 import { DATA_DIR_DEFAULT, readClusterFile } from "./cluster-file";
-import { devClusterCommand, shownPath } from "./hints";
+import { devClusterCommand, displayPath } from "./hints";
 import type { ClusterAddress } from "./cluster-address";
 
 /** Returns the error for a failed connection to a broker, with advice. */
@@ -38,7 +38,7 @@ export function brokerError(address: ClusterAddress, cause: unknown): CommandErr
 function developmentText({ flags }: ClusterAddress, shownServers: string): string {
   const dataDir = resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
   const file = readClusterFile(dataDir);
-  const cluster = `the development cluster in ${shownPath(dataDir)}`;
+  const cluster = `the development cluster in ${displayPath(dataDir)}`;
   if (file?.supervisor === undefined)
     return `Cannot reach ${cluster}: it is stopped. Start it with \`${devClusterCommand(dataDir, "dev")}\`, or name another cluster: --endpoints HOST:2379, or --nats-url.`;
   const broker = file.processes.find(({ service }) => service === "nats-server");

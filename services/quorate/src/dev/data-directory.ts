@@ -1,11 +1,11 @@
 import { existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { readSmallFile } from "@quorate/files";
-import { listDataDirectory, systemReason } from "@quorate/options";
+import { listDataDirectory, describeFileError } from "@quorate/options";
 import { writeJsonFile } from "@quorate/storage";
 import { CommandError } from "../terminal/command-error";
 import {
-  checkChanges,
+  checkMatchesTopology,
   newTopology,
   parseTopology,
   type Topology,
@@ -32,7 +32,7 @@ export function openDataDirectory(options: DataDirectoryOptions): Topology {
     mkdirSync(join(dataDir, "logs"), { recursive: true });
     if (existsSync(topologyPath(dataDir))) {
       const topology = readTopology(dataDir);
-      checkChanges(topology, options, dataDir);
+      checkMatchesTopology(topology, options, dataDir);
       return topology;
     }
     checkUnused(dataDir);
@@ -42,7 +42,7 @@ export function openDataDirectory(options: DataDirectoryOptions): Topology {
   } catch (error) {
     if (error instanceof CommandError) throw error;
     throw new CommandError(
-      `Cannot use ${dataDir} as --data-dir: ${systemReason(error, dataDir)}. Choose another one.`,
+      `Cannot use ${dataDir} as --data-dir: ${describeFileError(error, dataDir)}. Choose another one.`,
       1,
       { cause: error },
     );

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { CommandError } from "../terminal/command-error";
-import { tellTerminal, withProgress } from "../terminal/progress-line";
+import { printIfTerminal, withProgress } from "../terminal/progress-line";
 import { toDevFlagNames, type DevOptions } from "./dev-options";
 
 /** The one message from the background supervisor to the command that started it. */
@@ -57,7 +57,7 @@ export async function runDetached(options: DevOptions): Promise<string> {
     child.once("exit", () => resolve({ kind: "failed", text: `The supervisor ended. See ${logPath}.` }));
   });
   const report = await withProgress(
-    (seconds) => tellTerminal(`Still starting after ${seconds} s ...`),
+    (seconds) => printIfTerminal(`Still starting after ${seconds} s ...`),
     reported,
   );
   // The supervisor may have become ready just before the signal reached it. It stops anyway.

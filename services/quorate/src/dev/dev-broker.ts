@@ -2,7 +2,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "@quorate/base";
 import { DEVELOPMENT_BROKER } from "@quorate/inspection";
-import { brokerConfig, developmentUsersText, keepOrWriteCredentials, NatsEntrance } from "@quorate/broker";
+import { brokerConfig, formatDevelopmentUsers, keepOrWriteCredentials, NatsProxy } from "@quorate/broker";
 import type { PortReservations } from "@quorate/programs";
 import { CommandError } from "../terminal/command-error";
 import { localNatsUrl } from "@quorate/member";
@@ -44,11 +44,11 @@ export async function prepareDevBroker(
   const credentials = serviceCredentialsPath(dataDir);
   const serviceKey = keepOrWriteCredentials(credentials);
   // The proxy lets an application connect with the login that it has in production.
-  const proxy = new NatsEntrance(
+  const proxy = new NatsProxy(
     { url, brokerUrl, tls: undefined, sharesInboxes: false, onlyKey: serviceKey },
     { logger: SILENT_LOGGER },
   );
-  writeConfig(dataDir, brokerUrl, developmentUsersText(cluster, serviceKey, proxy.password));
+  writeConfig(dataDir, brokerUrl, formatDevelopmentUsers(cluster, serviceKey, proxy.password));
   await proxy.listen().catch((cause: unknown) => {
     throw new CommandError(messageOf(cause), 1, { cause });
   });

@@ -14,8 +14,8 @@ import { unknownVariables, variableWarnings } from "@quorate/options";
 import {
   findNatsServer,
   findProgram,
-  natsServerInstallation,
-  accepts,
+  natsServerInstallHint,
+  acceptsConnections,
   parseHostAndPort,
   freePort,
   isPortFree,
@@ -30,7 +30,7 @@ import { renderLogLine } from "./log-line";
 import { planProcesses, type ProcessPlan } from "./process-plan";
 import { summary } from "./summary";
 import { Supervisor } from "./supervisor";
-import { presentMembers } from "./topology";
+import { currentMembers } from "./topology";
 
 const NATS_PROBE_MS = 3_000;
 /** Signals within this time count as one. Under `npm start`, one Ctrl-C arrives twice: from the terminal, and forwarded by npm. */
@@ -120,7 +120,7 @@ function checkSchedule(schedule: string | undefined): void {
 async function checkBroker(natsUrl: string | undefined): Promise<string | undefined> {
   if (natsUrl !== undefined) {
     const { host, port } = parseHostAndPort(natsUrl);
-    if (await accepts(host, port, NATS_PROBE_MS)) return undefined;
+    if (await acceptsConnections(host, port, NATS_PROBE_MS)) return undefined;
     throw new CommandError(
       `No broker answers at ${hideCredentials(natsUrl)}. Start one there, or leave out --nats-url: then \`quorate dev\` starts one.`,
     );
@@ -128,7 +128,7 @@ async function checkBroker(natsUrl: string | undefined): Promise<string | undefi
   const path = findNatsServer();
   if (path !== undefined) return path;
   throw new CommandError(
-    `nats-server is not installed. Install it with ${natsServerInstallation()}, or give the address of a running broker with --nats-url.`,
+    `nats-server is not installed. Install it with ${natsServerInstallHint()}, or give the address of a running broker with --nats-url.`,
   );
 }
 
@@ -139,7 +139,7 @@ async function supervise(
 ): Promise<void> {
   const { cluster, dataDir, clientUrls, openBroker: isOpen } = options;
   using ports = new PortReservations();
-  await checkClientUrls(clientUrls, (host, port) => ports.take(host, port));
+  await checkClientUrls(clientUrls, (host, port) => ports.tryReserve(host, port));
   const { brokerPort = await ports.choose("127.0.0.1", NATS_PORTS) } = options;
   const natsUrl = options.natsUrl ?? `nats://127.0.0.1:${brokerPort}`;
   using ownBroker =
@@ -188,7 +188,7 @@ async function supervise(
     },
   );
   stopOnSignals(supervisor, supervised);
-  const size = presentMembers(readTopology(dataDir)).length;
+  const size = currentMembers(readTopology(dataDir)).length;
   console.log(`Starting cluster "${cluster}" with ${size} members in ${dataDir} ...`);
   try {
     await supervisor.run();

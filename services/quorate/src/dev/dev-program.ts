@@ -7,7 +7,7 @@ import { DATA_DIR_DEFAULT, readClusterFile } from "../connection/cluster-file";
 import type { DevFlags } from "./dev-options";
 import { type ControlRequest, requestSupervisor, controlPath, isSupervisorRunning } from "./control";
 import { CommandError, RelayedError } from "../terminal/command-error";
-import { tellTerminal, withProgress } from "../terminal/progress-line";
+import { printIfTerminal, withProgress } from "../terminal/progress-line";
 import { devClusterCommand } from "../connection/hints";
 import { stopOrphans } from "./orphans";
 import { processTable } from "./summary";
@@ -146,7 +146,7 @@ async function controlCommand(dataDir: string, request: ControlRequest): Promise
     );
   }
   const response = await withProgress(
-    (seconds) => tellTerminal(`Still waiting for the supervisor after ${seconds} s ...`),
+    (seconds) => printIfTerminal(`Still waiting for the supervisor after ${seconds} s ...`),
     requestSupervisor(path, request),
   );
   if (response.isRelayed === true) throw new RelayedError(response.message);

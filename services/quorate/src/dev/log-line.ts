@@ -1,7 +1,7 @@
 import { styleText } from "node:util";
-import { brokerLogLine } from "@quorate/broker";
+import { parseBrokerLogLine } from "@quorate/broker";
 import { printable } from "@quorate/base";
-import { shortened } from "@quorate/inspection";
+import { truncateText } from "@quorate/inspection";
 
 export interface LogLineOptions {
   readonly color: boolean;
@@ -76,7 +76,7 @@ function serviceRecord(line: string): LogRecord | undefined {
 }
 
 function natsRecord(line: string): LogRecord | undefined {
-  const record = brokerLogLine(line);
+  const record = parseBrokerLogLine(line);
   return record && { ...record, level: NATS_LEVELS[record.level] };
 }
 
@@ -86,7 +86,7 @@ function shownFields(fields: Readonly<Record<string, unknown>>): string[] {
     .slice(0, FIELDS_MAX)
     .map(
       ([key, value]) =>
-        `${key}=${shortened(typeof value === "string" ? value : JSON.stringify(value), FIELD_CHARACTERS_MAX)}`,
+        `${key}=${truncateText(typeof value === "string" ? value : JSON.stringify(value), FIELD_CHARACTERS_MAX)}`,
     );
 }
 

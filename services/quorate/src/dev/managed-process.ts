@@ -1,5 +1,5 @@
 import { brokerEnvironment, BrokerWatchdog } from "@quorate/broker";
-import { RestartPolicy, SupervisedProcess, type Exit, type Launch } from "@quorate/programs";
+import { RestartPolicy, SupervisedProcess, type Exit, type LaunchOptions } from "@quorate/programs";
 import type { ClusterProcess } from "../connection/cluster-file";
 import type { ProcessLog } from "./process-log";
 import type { ProcessPlan } from "./process-plan";
@@ -43,7 +43,7 @@ export class ManagedProcess {
   }
 
   describe(): ClusterProcess {
-    const { command: _program, args: _args, presentId, ...planFields } = this.plan;
+    const { command: _program, args: _args, currentMemberId: presentId, ...planFields } = this.plan;
     const { pid, status } = this.process;
     return {
       ...planFields,
@@ -81,8 +81,8 @@ export class ManagedProcess {
     });
   }
 
-  #launch(): Launch {
-    const { service, command, args, presentId } = this.plan;
+  #launch(): LaunchOptions {
+    const { service, command, args, currentMemberId: presentId } = this.plan;
     this.#command = [command, ...args];
     // The metrics address isn't inherited, because the processes can't share it. The gateways serve the cluster's metrics.
     const { QUORATE_LISTEN_METRICS_URLS: _shared, ...inherited } = process.env;
@@ -103,7 +103,7 @@ export class ManagedProcess {
    *
    * @returns The milliseconds until the next start, if there is one.
    */
-  #onExit({ code, how }: Exit): number | undefined {
+  #onExit({ code, reason: how }: Exit): number | undefined {
     const { report, startHint } = this.dependencies;
     const exitText = `${this.plan.name} ended (${how})`;
     const decision = this.#restarts.exited(performance.now());

@@ -5,7 +5,7 @@ import { QuorateClient, QuorateError, type Credentials, type Member } from "@quo
 import { CommandError } from "../terminal/command-error";
 import { readTopology, writeTopology } from "./data-directory";
 import { devClusterCommand } from "../connection/hints";
-import { nextName, presentMembers, withMember, withoutMember } from "./topology";
+import { nextName, currentMembers, withMember, withoutMember } from "./topology";
 
 export interface MemberChangeOptions {
   readonly cluster: string;
@@ -57,7 +57,7 @@ export async function removeMember(
   stopProcess: () => Promise<void>,
 ): Promise<string> {
   const { dataDir } = options;
-  const members = presentMembers(readTopology(dataDir));
+  const members = currentMembers(readTopology(dataDir));
   const member = members.find((candidate) => candidate.name === name);
   if (member === undefined) {
     const names = members.map((candidate) => candidate.name).join(", ");

@@ -4,7 +4,7 @@ import { admittedIdOf } from "@quorate/lifecycle";
 import { readRecord } from "@quorate/member-folder";
 import { brokerConfigPath, type ServiceName } from "../connection/cluster-file";
 import type { BackupPlan, DevOptions } from "./dev-options";
-import { initialCluster, presentMembers, type Topology, type TopologyMember } from "./topology";
+import { initialCluster, currentMembers, type Topology, type TopologyMember } from "./topology";
 
 /** The command of one process of a development cluster, and the fields that `cluster.json` shows. */
 export interface ProcessPlan {
@@ -14,7 +14,7 @@ export interface ProcessPlan {
   readonly args: readonly string[];
   readonly memberId?: string;
   /** Returns the member's current id: `memberId`, unless healing has given it another. */
-  readonly presentId?: () => string;
+  readonly currentMemberId?: () => string;
   readonly clientUrl?: string;
   readonly url?: string;
 }
@@ -42,7 +42,7 @@ export function planProcesses(options: PlanOptions): ProcessPlan[] {
   const { topology, clientUrls } = options;
   const broker = options.natsServer === undefined ? [] : [planBroker(options, options.natsServer)];
   const homes = clientUrls.map((_, index) => homeMemberOf(topology, index));
-  const nodes = presentMembers(topology).map((member) => {
+  const nodes = currentMembers(topology).map((member) => {
     const gatewayUrls = clientUrls.filter((_, index) => homes[index]?.name === member.name);
     return planNode(options, member, gatewayUrls);
   });
@@ -61,7 +61,7 @@ export function planProcesses(options: PlanOptions): ProcessPlan[] {
 function homeMemberOf(topology: Topology, gateway: number): TopologyMember | undefined {
   const initialMembers = topology.members.filter(({ joined }) => joined !== true);
   const first = initialMembers[gateway % initialMembers.length];
-  const present = presentMembers(topology);
+  const present = currentMembers(topology);
   return first?.removed === true ? present[gateway % present.length] : first;
 }
 
@@ -96,7 +96,7 @@ function planNode(options: PlanOptions, member: TopologyMember, gatewayUrls: str
     const admittedId = admittedIdOf(readRecord(join(dataDir, member.name)).membership);
     return admittedId === undefined ? member.memberId : hexId(admittedId);
   };
-  return { ...plan, args, memberId: member.memberId, presentId: currentMemberId };
+  return { ...plan, args, memberId: member.memberId, currentMemberId };
 }
 
 function planGateway(

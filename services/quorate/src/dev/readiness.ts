@@ -1,7 +1,7 @@
 import { pause, messageOf } from "@quorate/base";
 import { AccessError, QuorateClient, QuorateError } from "@quorate/client";
 import { CommandError } from "../terminal/command-error";
-import { accepts, parseHostAndPort } from "@quorate/programs";
+import { acceptsConnections, parseHostAndPort } from "@quorate/programs";
 
 export interface ReadinessOptions {
   readonly cluster: string;
@@ -57,7 +57,7 @@ async function checkReady({ cluster, natsUrl, clientUrls }: ReadinessOptions): P
   for (const url of clientUrls) {
     if (listed?.includes(url) === false) throw new CommandError(`no member has made ${url} known yet`);
     const { host, port } = parseHostAndPort(url);
-    if (!(await accepts(host, port, ATTEMPT_MS))) throw new CommandError(`no gateway listens on ${url}`);
+    if (!(await acceptsConnections(host, port, ATTEMPT_MS))) throw new CommandError(`no gateway listens on ${url}`);
   }
 }
 

@@ -1,7 +1,7 @@
 import { voterCountAdvice } from "@quorate/options";
 import { decodeUtf8 } from "@quorate/base";
 import type { ClusterProcess } from "../connection/cluster-file";
-import { devClusterCommand, shownPath } from "../connection/hints";
+import { devClusterCommand, displayPath } from "../connection/hints";
 import { table } from "../output/output-format";
 import { shellQuote } from "../terminal/command-name";
 
@@ -28,7 +28,7 @@ export interface SummaryOptions {
 /** Returns the text that is printed once the cluster works. */
 export function summary(options: SummaryOptions): string {
   const { cluster, dataDir, clientUrls, processes, detached, hasEtcdctl } = options;
-  const directory = shownPath(dataDir);
+  const directory = displayPath(dataDir);
   const endpoints = clientUrls.map((url) => new URL(url).host).join(",");
   const advice = voterCountAdvice(
     processes.filter(({ service }) => service === "raft-node").length,

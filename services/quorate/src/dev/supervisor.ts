@@ -1,5 +1,5 @@
 import { pause } from "@quorate/base";
-import { accepts, parseHostAndPort } from "@quorate/programs";
+import { acceptsConnections, parseHostAndPort } from "@quorate/programs";
 import { CommandError } from "../terminal/command-error";
 import { withProgress } from "../terminal/progress-line";
 import { writeClusterFile, type ClusterProcess } from "../connection/cluster-file";
@@ -112,7 +112,7 @@ export class Supervisor {
   async #waitForBroker(): Promise<void> {
     const { host, port } = parseHostAndPort(this.options.brokerUrl);
     const deadline = performance.now() + BROKER_TIMEOUT_MS;
-    while (!(await accepts(host, port, 500))) {
+    while (!(await acceptsConnections(host, port, 500))) {
       const reason = this.#startFailure();
       if (reason !== undefined) throw new CommandError(reason.split("\n"));
       if (performance.now() > deadline) {

@@ -1,12 +1,12 @@
-import { storedJson } from "@quorate/storage";
+import { formatStoredJson } from "@quorate/storage";
 import { CommandError } from "../terminal/command-error";
 import {
-  checkChanges,
+  checkMatchesTopology,
   initialCluster,
   newTopology,
   nextName,
   parseTopology,
-  presentMembers,
+  currentMembers,
   withMember,
   withoutMember,
   TOPOLOGY_JSON,
@@ -39,7 +39,7 @@ describe("newTopology", () => {
 describe("parseTopology", () => {
   it("reads its own output", () => {
     const topology = { ...newTopology({ cluster: "blue", members: 5 }, counter()), initialized: true };
-    expect(parseTopology(storedJson(TOPOLOGY_JSON, topology), "topology.json")).toEqual(topology);
+    expect(parseTopology(formatStoredJson(TOPOLOGY_JSON, topology), "topology.json")).toEqual(topology);
   });
 
   it.each([
@@ -59,7 +59,7 @@ describe("a topology after changes of its members", () => {
   const topology = withoutMember(grown, "n2");
 
   it("has the current and the founding members", () => {
-    expect(presentMembers(topology).map(({ name }) => name)).toEqual(["n1", "n3", "n4"]);
+    expect(currentMembers(topology).map(({ name }) => name)).toEqual(["n1", "n3", "n4"]);
     expect(initialCluster(topology)).toBe("n1=a1,n2=a2,n3=a3");
   });
 
@@ -69,7 +69,7 @@ describe("a topology after changes of its members", () => {
   });
 
   it("can be written and read", () => {
-    expect(parseTopology(storedJson(TOPOLOGY_JSON, topology), "topology.json")).toEqual(topology);
+    expect(parseTopology(formatStoredJson(TOPOLOGY_JSON, topology), "topology.json")).toEqual(topology);
   });
 });
 
@@ -77,14 +77,14 @@ describe("checkChanges", () => {
   const topology = newTopology(anything, counter());
 
   it("accepts the stored cluster if no flag contradicts it", () => {
-    expect(() => checkChanges(topology, anything, "d")).not.toThrow();
-    expect(() => checkChanges(topology, { cluster: "dev", members: 3 }, "d")).not.toThrow();
+    expect(() => checkMatchesTopology(topology, anything, "d")).not.toThrow();
+    expect(() => checkMatchesTopology(topology, { cluster: "dev", members: 3 }, "d")).not.toThrow();
   });
 
   it.each([
     { cluster: undefined, members: 5 },
     { cluster: "other", members: undefined },
   ])("refuses flags for another cluster: %p", (requested) => {
-    expect(() => checkChanges(topology, requested, "d")).toThrow(CommandError);
+    expect(() => checkMatchesTopology(topology, requested, "d")).toThrow(CommandError);
   });
 });

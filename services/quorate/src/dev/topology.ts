@@ -54,8 +54,8 @@ export function newTopology(requested: RequestedTopology, randomId = randomNonZe
  *
  * @throws {CommandError} The flags ask for another name or number of members.
  */
-export function checkChanges(topology: Topology, requested: RequestedTopology, dataDir: string): void {
-  const size = presentMembers(topology).length;
+export function checkMatchesTopology(topology: Topology, requested: RequestedTopology, dataDir: string): void {
+  const size = currentMembers(topology).length;
   if (requested.members !== undefined && requested.members !== size) {
     throw new CommandError(
       `${dataDir} holds a cluster of ${size} members. Leave out --members, or start over with --fresh.`,
@@ -106,7 +106,7 @@ export function parseTopology(text: string, path: string): Topology {
 }
 
 /** Returns the current members. */
-export function presentMembers(topology: Topology): readonly TopologyMember[] {
+export function currentMembers(topology: Topology): readonly TopologyMember[] {
   return topology.members.filter(({ removed }) => removed !== true);
 }
 

@@ -37,7 +37,7 @@ export class EndpointPool implements Disposable {
   }
 
   /** Switches to another address, if there is one. Call it when the server at this connection can't serve requests. */
-  leave(connection: GrpcConnection): void {
+  failOver(connection: GrpcConnection): void {
     const others = this.addresses.filter((address) => address !== connection.address);
     if (others.length === 0) return;
     void this.#current?.then(

@@ -14,11 +14,11 @@ describe("a write at a client address that fails", () => {
     const call = jest.fn((_path, _request, _options, done: (status: GrpcStatus) => void) =>
       done(statuses.shift()!),
     );
-    const pool = { connection: () => Promise.resolve({ call }), leave: jest.fn() };
+    const pool = { connection: () => Promise.resolve({ call }), failOver: jest.fn() };
     const transport = new EndpointTransport(pool as unknown as EndpointPool);
     await new Promise((done) =>
       transport.request("quorate.c.lease.grant", Buffer.of(), { timeoutMs: 1000 }, done),
     );
-    expect([call.mock.calls.length, pool.leave.mock.calls.length]).toEqual([calls, 1]);
+    expect([call.mock.calls.length, pool.failOver.mock.calls.length]).toEqual([calls, 1]);
   });
 });

@@ -6,7 +6,7 @@ import {
   decodeBatchRequest,
   encodeBatchResponse,
   type BatchCallResult,
-  failureWithText,
+  failureNameForText,
   grpcPathOf,
   batchOperation,
   operationForSubject,
@@ -80,7 +80,7 @@ export class EndpointTransport implements EndpointConnection {
       return failed(GrpcCode.UNAVAILABLE, messageOf(error), false);
     }
     const result = await this.#callAt(connection, path, request, options);
-    if (!result.ok && FAILOVER_CODES.has(result.code)) this.pool.leave(connection);
+    if (!result.ok && FAILOVER_CODES.has(result.code)) this.pool.failOver(connection);
     return result.wasNotSent === true && mayRetry ? await this.#call(path, request, options, false) : result;
   }
 
@@ -115,7 +115,7 @@ function toCallResult(
   {
     code,
     message,
-    name = failureWithText(message),
+    name = failureNameForText(message),
     details,
     wasNotSent = false,
     gotResponse = false,

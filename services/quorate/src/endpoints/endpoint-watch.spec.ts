@@ -17,7 +17,7 @@ it("a watch leaves a member without a leader, and goes on after the last notice 
       listener.ended({ code: GrpcCode.UNAVAILABLE, message: "etcdserver: no leader" });
     },
   });
-  const pool = { addresses: ["a", "b"], connection: () => Promise.resolve({ openStream }), leave: jest.fn() };
+  const pool = { addresses: ["a", "b"], connection: () => Promise.resolve({ openStream }), failOver: jest.fn() };
   const watch = new EndpointWatch(
     { needsLeader: true, failed: resumed.reject },
     pool as unknown as EndpointPool,
@@ -27,5 +27,5 @@ it("a watch leaves a member without a leader, and goes on after the last notice 
   watch.create({ range, noPut: false, noDelete: false, prevKv: false, progressNotify: true }, 5 as Revision);
   await resumed.promise;
   watch.close();
-  expect([starts, pool.leave.mock.calls.length]).toEqual([[5, 41], 1]);
+  expect([starts, pool.failOver.mock.calls.length]).toEqual([[5, 41], 1]);
 });

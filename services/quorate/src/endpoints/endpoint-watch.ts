@@ -2,7 +2,7 @@ import { startTimer, type Timer, BackOff } from "@quorate/base";
 import { AccessError, QuorateError } from "@quorate/client";
 import {
   accessReasonOf,
-  failureNamed,
+  identifyFailure,
   toQuotaError,
   type LoginSession,
   type RequestLogin,
@@ -39,7 +39,7 @@ export interface EndpointWatchListener extends Omit<WatchListener, "receive" | "
   readonly needsLeader?: boolean;
   readonly receive?: WatchListener["receive"];
   /** An alternative to `receive`, for a listener that needs the server's raw responses. */
-  readonly responded?: (response: WatchResponse, delivery: number) => void;
+  readonly onResponse?: (response: WatchResponse, delivery: number) => void;
 }
 
 interface Watcher {
@@ -167,7 +167,7 @@ export class EndpointWatch implements WatchStream {
     if (status.code !== 0 && status.code !== GrpcCode.UNAVAILABLE) return this.#fail(status);
     // Only these two failures are reported. The others come from a shutdown or an election, which pass soon.
     if (status.name === "no-fanout" || status.name === "audit-log-behind") this.listener.interrupted?.();
-    this.pool.leave(connection);
+    this.pool.failOver(connection);
     this.#openLater();
   }
 
@@ -175,7 +175,7 @@ export class EndpointWatch implements WatchStream {
     const message = `the watch was refused: ${refusal.message}`;
     const overQuota = toQuotaError(refusal, message);
     if (overQuota !== undefined) return this.#end(overQuota);
-    const failure = failureNamed(refusal.name, refusal.message.replace(GO_STATUS_PREFIX, ""));
+    const failure = identifyFailure(refusal.name, refusal.message.replace(GO_STATUS_PREFIX, ""));
     const access = accessReasonOf(failure);
     if (access === undefined) return this.#end(new QuorateError("UNKNOWN", message, "definite", { failure }));
     if (access === "permission-denied" && this.#isUnfiltered)
@@ -215,7 +215,7 @@ export class EndpointWatch implements WatchStream {
     if (this.#isFull) this.#stream?.pause();
     const items = this.#toItems(response);
     this.listener.receive?.(items, this.#lastDelivery);
-    this.listener.responded?.(response, this.#lastDelivery);
+    this.listener.onResponse?.(response, this.#lastDelivery);
   }
 
   #toItems(response: WatchResponse): WatchItem[] {

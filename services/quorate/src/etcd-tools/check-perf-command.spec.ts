@@ -1,4 +1,4 @@
-import { verdictOn } from "./check-perf-command";
+import { perfResultLines } from "./check-perf-command";
 
 it.each([
   [[0.01, 0.03], [], "PASS: Stddev is 0.010000s", "PASS"],
@@ -7,7 +7,7 @@ it.each([
   [[0.1, 0.4], [], "Stddev too high: 0.150000s", "FAIL"],
   [[0.01, 0.01], ["no space"], "FAIL: ERROR(no space) -> 3", "FAIL"],
 ])("check perf judges writes of %j s with the errors %j", (times, errors, line, verdict) => {
-  const lines = verdictOn({ seconds: 1, times, errors: new Map(errors.map((text) => [text, 3])) }, 2);
+  const lines = perfResultLines({ seconds: 1, latencies: times, errors: new Map(errors.map((text) => [text, 3])) }, 2);
   expect(lines).toContain(line);
   expect(lines.at(-1)).toBe(verdict);
 });

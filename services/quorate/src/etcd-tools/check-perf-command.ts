@@ -24,10 +24,10 @@ interface Load {
   readonly writers: number;
 }
 
-export interface Measured {
+export interface PerfMeasurement {
   readonly seconds: number;
   /** The seconds that each successful write took. */
-  readonly times: readonly number[];
+  readonly latencies: readonly number[];
   /** How often each error occurred. */
   readonly errors: ReadonlyMap<string, number>;
 }
@@ -76,7 +76,7 @@ async function check(
       `prefix "${flags.prefix}" has keys. Delete them, or give another --prefix.`,
       ToolExit.INVALID_INPUT,
     );
-  const lines = verdictOn(await write(client, load, flags.prefix, signal), load.writesPerSecond);
+  const lines = perfResultLines(await write(client, load, flags.prefix, signal), load.writesPerSecond);
   const { revision } = await withRetries((options) => client.deleteRange(range, options));
   if (signal.aborted) throw new CommandError("The check was interrupted. Its keys are deleted.");
   if (flags.autoCompact === true) await client.compact(revision);
@@ -90,7 +90,7 @@ async function write(
   load: Load,
   keyPrefix: string,
   signal: AbortSignal,
-): Promise<Measured> {
+): Promise<PerfMeasurement> {
   const latencies = [] as number[];
   const errors = new Map<string, number>();
   const beganAt = performance.now();
@@ -108,11 +108,11 @@ async function write(
     }
   };
   await Promise.all(Array.from({ length: load.writers }, writer));
-  return { seconds: (performance.now() - beganAt) / 1000, times: latencies, errors };
+  return { seconds: (performance.now() - beganAt) / 1000, latencies, errors };
 }
 
 /** Returns the result lines in etcdctl's format. The last one is PASS or FAIL. */
-export function verdictOn({ seconds, times: latencies, errors }: Measured, writesPerSecond: number): string[] {
+export function perfResultLines({ seconds, latencies, errors }: PerfMeasurement, writesPerSecond: number): string[] {
   const meanOf = (values: readonly number[]): number =>
     values.reduce((sum, value) => sum + value, 0) / (values.length || 1);
   const rate = latencies.length / seconds;

@@ -6,7 +6,7 @@ import { renderAlarms } from "../admin/members/alarm-command";
 import {
   areRaftNodes,
   initialCluster,
-  MEMBER_HEAD,
+  MEMBER_TABLE_HEADER,
   quorumWarning,
   memberRow,
   type NamedAddition,
@@ -88,7 +88,7 @@ export function etcdctlMemberRenderer(flags: HexFlags): Renderer<readonly Member
     if (format === "json" && wantsHex(flags)) return renderMembersInHex(members, header);
     if (format === "json" || format === "fields") return renderMembers(members, format, header);
     return renderRows(
-      MEMBER_HEAD,
+      MEMBER_TABLE_HEADER,
       members.map((member) => memberRow(member, ",")),
       format,
     );

@@ -17,7 +17,7 @@ const REASONS = {
 } as const;
 
 /** Makes a command that fails with its reason, whatever follows its name. */
-export function needlessCommand(name: keyof typeof REASONS): Command {
+export function unsupportedCommand(name: keyof typeof REASONS): Command {
   return new Command(name)
     .summary("not with Quorate")
     .description(REASONS[name])

@@ -1,4 +1,4 @@
-import { failureNamed } from "@quorate/client/internal";
+import { identifyFailure } from "@quorate/client/internal";
 import { EMPTY_BYTES, messageOf } from "@quorate/base";
 import { type Failure, type Credentials } from "@quorate/client";
 import { GrpcCode, GrpcConnection, type GrpcAddress, type GrpcStatus } from "@quorate/grpc";
@@ -26,7 +26,7 @@ export class EndpointError extends Error {
   constructor({ code, message, name }: GrpcStatus) {
     super(message);
     this.code = code;
-    this.failure = failureNamed(name, message);
+    this.failure = identifyFailure(name, message);
   }
 }
 

@@ -8,7 +8,7 @@ import {
 } from "@quorate/etcd-data";
 import { checkInitialMembers, isUsableUrl } from "@quorate/member";
 import { Command, Option } from "commander";
-import { foundedClusterId, withInitialMemberIds, parseInitialCluster } from "@quorate/member-folder";
+import { bootstrapClusterId, withInitialMemberIds, parseInitialCluster } from "@quorate/member-folder";
 import { checkSnapshotDigest } from "../admin/import/file-contents";
 import { acceptStaleOption, refuseStaleDatabase, type StaleFlags } from "../admin/import/stale-database";
 import type { OutputFlags } from "../connection/cluster-command";
@@ -125,7 +125,7 @@ function parseRestoreRequest(flags: RestoreFlags): RestoreRequest {
   ];
   if (problem !== undefined) throw new CommandError(`${problem}.`);
   return {
-    clusterId: foundedClusterId(initialMembers.map(({ id }) => id)),
+    clusterId: bootstrapClusterId(initialMembers.map(({ id }) => id)),
     memberId: initialMembers.find((initialMember) => initialMember.name === name)!.id,
     members: initialMembers.toSorted((a, b) => (a.id < b.id ? -1 : 1)),
     revisionBump,

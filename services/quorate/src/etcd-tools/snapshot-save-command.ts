@@ -1,6 +1,6 @@
 import { messageOf, startTimer } from "@quorate/base";
 import { hasSnapshotDigest } from "@quorate/etcd-data";
-import { TOO_LATE, type GrpcAddress } from "@quorate/grpc";
+import { DEADLINE_EXCEEDED_STATUS, type GrpcAddress } from "@quorate/grpc";
 import { Command } from "commander";
 import { decodeMessage, etcdserverpb, grpcPathOf } from "@quorate/protocol";
 import { OutputFile } from "../admin/export/output-file";
@@ -52,7 +52,7 @@ async function save(path: string, { address, access, hasDeadline, signal }: Snap
   let bytes = 0;
   await new Promise<void>((resolve, reject) => {
     const timer = hasDeadline
-      ? startTimer(access.timeoutMs, () => reject(new CommandError(TOO_LATE.message)))
+      ? startTimer(access.timeoutMs, () => reject(new CommandError(DEADLINE_EXCEEDED_STATUS.message)))
       : undefined;
     signal.addEventListener("abort", () => reject(new CommandError("it was interrupted")));
     endpoint

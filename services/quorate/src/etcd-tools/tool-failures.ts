@@ -1,7 +1,7 @@
 // Scripts branch on the exit codes of etcd's tools. Those codes depend on where in the tool a failure occurs, and follow no simpler rule than this file's.
 import { accessReasonOf } from "@quorate/client/internal";
 import type { Command } from "commander";
-import { failureBehind } from "../connection/error-advice";
+import { underlyingFailure } from "../connection/error-advice";
 import { CommandError, ToolExit, UsageError } from "../terminal/command-error";
 
 const ARGUMENT_ERROR_CODES = ["commander.missingArgument", "commander.excessArguments"];
@@ -28,7 +28,7 @@ export function toolExitCode(error: Error, command: Command | undefined): number
   // Only `compact` treats an invalid argument as an ordinary failure.
   if (error instanceof UsageError)
     return command?.name() === "compact" ? ToolExit.FAILED : error.toolExitCode;
-  const failure = failureBehind(error);
+  const failure = underlyingFailure(error);
   if (accessReasonOf(failure) === "wrong-password" && command?.name() !== "save")
     return ToolExit.BAD_CONNECTION;
   if (error instanceof CommandError && error.exitCode !== 1)

@@ -19,7 +19,7 @@ import {
 } from "./etcdctl-output";
 import { etcdctlWatchCommand } from "./etcdctl-watch-command";
 import { makeMirrorCommand } from "./make-mirror-command";
-import { needlessCommand } from "./needless-commands";
+import { unsupportedCommand } from "./needless-commands";
 import { hashKvCommand, snapshotRestoreCommand, snapshotStatusCommand } from "./snapshot-file-commands";
 import { snapshotSaveCommand } from "./snapshot-save-command";
 import { parserExitCode } from "./tool-failures";
@@ -65,7 +65,7 @@ export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
   } else {
     program.addCommand(hashKvCommand());
     for (const unsupported of ["defrag", "migrate", "backup", "check"] as const)
-      program.addCommand(needlessCommand(unsupported));
+      program.addCommand(unsupportedCommand(unsupported));
     for (const command of leafCommands(program))
       command.option("-w, --write-out <format>", "simple, json, fields or table (simple)");
   }
@@ -85,11 +85,11 @@ function clusterCommands(argv: readonly string[]): Command[] {
   const check = new Command("check")
     .description("test the performance of the cluster")
     .addCommand(checkPerfCommand())
-    .addCommand(needlessCommand("datascale"));
+    .addCommand(unsupportedCommand("datascale"));
   return [
     ...[endpointCommand(), defragCommand(), member, alarmCommand(renderEtcdctlAlarms)],
     ...kvCommands("etcdctl").filter((command) => SHARED_COMMANDS.includes(command.name())),
     ...[txnCommand("etcdctl", renderEtcdctlTransaction), etcdctlWatchCommand(argv), makeMirrorCommand()],
-    ...[check, needlessCommand("downgrade")],
+    ...[check, unsupportedCommand("downgrade")],
   ];
 }

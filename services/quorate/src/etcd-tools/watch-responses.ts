@@ -29,7 +29,7 @@ export class WatchResponses implements Disposable {
     this.failure = new Promise((_resolve, reject) => (this.#fail = reject));
     this.#stream = transport.openWatch(
       {
-        responded: (response, delivery) =>
+        onResponse: (response, delivery) =>
           this.#enqueue(() => handle(response).then(() => this.#stream.consumed(delivery))),
         failed: (cause) =>
           this.#enqueue(() =>

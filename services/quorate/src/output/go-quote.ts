@@ -1,4 +1,4 @@
-import { CHARACTER } from "../terminal/word-bytes";
+import { UTF8_SEQUENCE } from "../terminal/word-bytes";
 
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
 const ESCAPES: Readonly<Record<string, string>> = {
@@ -14,7 +14,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 /** Puts text in quotes as Go's `%q` does, which etcdctl uses for fields. Bytes that are not UTF-8 become `\xff`. */
 export function goQuoted(text: string | Uint8Array): string {
   const bytes = Buffer.from(text as Uint8Array).toString("latin1");
-  return `"${bytes.replace(CHARACTER, quotedPart)}"`;
+  return `"${bytes.replace(UTF8_SEQUENCE, quotedPart)}"`;
 }
 
 function quotedPart(part: string): string {

@@ -1,4 +1,4 @@
-import { renderInChunks, jsonLine, jsonLineParts, table } from "./output-format";
+import { renderInChunks, jsonLine, jsonLineChunks, table } from "./output-format";
 
 const linesOf = (bytes: Uint8Array): string[] => Buffer.from(bytes).toString().split("\n");
 
@@ -28,7 +28,7 @@ describe("table", () => {
 describe("output in parts", () => {
   it.each([0, 1, 3000])("is the JSON line of the whole object, with %d items", (length) => {
     const items = Array.from({ length }, (_, at) => ({ id: BigInt(at), text: "\u2028".repeat(9) }));
-    const parts = jsonLineParts({ plan: "p\u2028" }, "keys", items, (item) => item);
+    const parts = jsonLineChunks({ plan: "p\u2028" }, "keys", items, (item) => item);
     expect(linesOf(Buffer.concat([...parts]))).toEqual(linesOf(jsonLine({ plan: "p\u2028", keys: items })));
   });
 

@@ -41,7 +41,7 @@ export function jsonLine(value: Json): Uint8Array {
 }
 
 /** Like {@link jsonLine}, for an object whose last field `name` is a long list. Only one chunk of the text is in memory at a time. */
-export function* jsonLineParts<T>(
+export function* jsonLineChunks<T>(
   fields: JsonObject,
   name: string,
   items: readonly T[],

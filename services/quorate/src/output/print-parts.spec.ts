@@ -1,5 +1,5 @@
 import { Writable } from "node:stream";
-import { printParts } from "./print-parts";
+import { printChunks } from "./print-parts";
 
 describe("printParts", () => {
   it("makes a part only when the reader has taken the one before", async () => {
@@ -18,7 +18,7 @@ describe("printParts", () => {
           done();
         }),
     });
-    await printParts(parts(), reader);
+    await printChunks(parts(), reader);
     expect(steps).toEqual(["made a", "took a", "made b", "took b"]);
   });
 });

@@ -5,7 +5,7 @@ import type { Writable } from "node:stream";
  *
  * It doesn't listen for errors, because the program exits when its output is closed.
  */
-export async function printParts(
+export async function printChunks(
   chunks: Iterable<Uint8Array>,
   output: Writable = process.stdout,
 ): Promise<void> {

@@ -1,4 +1,4 @@
-import { clockText, revisionTimeText, type RevisionTime } from "@quorate/inspection";
+import { formatUtcSecond, revisionTimeText, type RevisionTime } from "@quorate/inspection";
 
 /** Formats a revision's time for a table. Empty if the time is unknown. */
 export function timeCell(time: RevisionTime | undefined): string {
@@ -18,5 +18,5 @@ export function periodText(changes: readonly { readonly time?: RevisionTime }[])
   if (times.length === 0 || times.length < changes.length) return undefined;
   const earliest = times.reduce((least, time) => Math.min(least, time.earliest), Infinity);
   const latest = times.reduce((most, time) => Math.max(most, time.latest), 0);
-  return `between ${clockText(earliest)} and ${clockText(Math.ceil(latest / 1000) * 1000)}`;
+  return `between ${formatUtcSecond(earliest)} and ${formatUtcSecond(Math.ceil(latest / 1000) * 1000)}`;
 }

@@ -78,10 +78,10 @@ export class ProgressLine {
   }
 
   add(label: string, count: number, total: number): void {
-    this.reach(label, this.#done + count, total);
+    this.set(label, this.#done + count, total);
   }
 
-  reach(label: string, done: number, total: number): void {
+  set(label: string, done: number, total: number): void {
     this.#done = done;
     this.#bar.show(`${done} of ${total} ${this.unit} ${label}`, total === 0 ? 1 : Math.min(1, done / total));
   }
@@ -110,6 +110,6 @@ export async function withProgress<T>(onWait: (seconds: number) => void, pending
 }
 
 /** Prints a progress message to standard error, but only if that is a terminal. Scripts don't get it. */
-export function tellTerminal(text: string): void {
+export function printIfTerminal(text: string): void {
   if (process.stderr.isTTY) console.error(text);
 }

@@ -5,11 +5,11 @@ describe("SecretReader", () => {
     const shown: string[] = [];
     const reader = new SecretReader({ write: (text) => shown.push(text), interrupt: () => undefined });
     const first = reader.promptSecret("Password: ");
-    reader.typed("wrong\x15secre");
-    reader.typed("x\x7ft\rnext");
+    reader.onInput("wrong\x15secre");
+    reader.onInput("x\x7ft\rnext");
     expect(await first).toBe("secret");
     const second = reader.promptSecret("Again: ");
-    reader.typed("\r");
+    reader.onInput("\r");
     expect(await second).toBe("next");
     expect(shown.join("")).toBe("Password: \nAgain: \n");
   });
@@ -18,7 +18,7 @@ describe("SecretReader", () => {
     let interruptions = 0;
     const reader = new SecretReader({ write: () => undefined, interrupt: () => (interruptions += 1) });
     void reader.promptSecret("Password: ");
-    reader.typed("se\x03");
+    reader.onInput("se\x03");
     expect(interruptions).toBe(1);
   });
 });

@@ -33,7 +33,7 @@ export async function withTerminal<T>(action: (terminal: Terminal) => Promise<T>
       process.kill(process.pid, "SIGINT");
     },
   });
-  input.setEncoding("utf8").on("data", (text: string) => reader.typed(text));
+  input.setEncoding("utf8").on("data", (text: string) => reader.onInput(text));
   try {
     return await action(reader);
   } finally {
@@ -64,7 +64,7 @@ export class SecretReader implements Terminal {
     });
   }
 
-  typed(text: string): void {
+  onInput(text: string): void {
     for (const key of text) this.#keys.push(key);
     this.#read();
   }

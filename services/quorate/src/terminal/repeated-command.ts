@@ -10,7 +10,7 @@ const URL_FLAG = /^--(?:nats-url|endpoints)(?:=|$)/;
  * @param args The arguments, without the program.
  * @param dropped The flags to remove. Each takes a value.
  */
-export function repeatedCommand(
+export function rewriteCommandLine(
   args: readonly string[],
   dropped: readonly string[],
   added: readonly string[],

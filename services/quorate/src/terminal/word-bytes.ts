@@ -10,7 +10,7 @@ const ESCAPED_BYTE = /([\udc80-\udcff])/u;
 const REPLACEMENT = "\ufffd";
 
 /** Matches one valid UTF-8 character, a run of printable ASCII, or else a single byte, in a string that has one character for each byte. */
-export const CHARACTER =
+export const UTF8_SEQUENCE =
   /[\x20-\x7e]+|[\xc2-\xdf][\x80-\xbf]|\xe0[\xa0-\xbf][\x80-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]{2}|\xed[\x80-\x9f][\x80-\xbf]|\xf0[\x90-\xbf][\x80-\xbf]{2}|[\xf1-\xf3][\x80-\xbf]{3}|\xf4[\x80-\x8f][\x80-\xbf]{2}|[^]/g;
 
 /** Converts bytes to an argument, from which {@link argToBytes} makes the same bytes again. */
@@ -18,7 +18,7 @@ export function bytesToArg(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString();
   return bytes
     .toString("latin1")
-    .replace(CHARACTER, (part) =>
+    .replace(UTF8_SEQUENCE, (part) =>
       part.length === 1 ? byteToArg(part.charCodeAt(0)) : Buffer.from(part, "latin1").toString(),
     );
 }

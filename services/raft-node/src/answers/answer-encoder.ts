@@ -28,13 +28,13 @@ export class ResultEncoder {
     private readonly parts?: PartEncoder,
   ) {}
 
-  outcome(outcome: CommandOutcome, { answerAs, raftTerm }: ResponseContext): Result {
-    const encoder = this.encoder.as(answerAs);
+  encodeCommand(outcome: CommandOutcome, { answerAs, raftTerm }: ResponseContext): Result {
+    const encoder = this.encoder.forMember(answerAs);
     return this.#encodeIfLarge(outcome, encoder, raftTerm) ?? encodeOutcome(encoder, outcome, raftTerm);
   }
 
-  read(outcome: FinishedRead, { answerAs, raftTerm }: ResponseContext): Result | RangeResult {
-    const encoder = this.encoder.as(answerAs);
+  encodeRead(outcome: FinishedRead, { answerAs, raftTerm }: ResponseContext): Result | RangeResult {
+    const encoder = this.encoder.forMember(answerAs);
     return this.#encodeIfLarge(outcome, encoder, raftTerm) ?? encodeRead(encoder, outcome, raftTerm);
   }
 

@@ -19,7 +19,7 @@ export class ResponseBufferPool {
 
   constructor(
     private readonly dependencies: { readonly clock: Clock },
-    private readonly keptBytesMax = POOLED_BYTES_MAX,
+    private readonly pooledBytesMax = POOLED_BYTES_MAX,
   ) {}
 
   /** @returns Memory with undefined content, for the caller alone. Its buffer may be larger. */
@@ -38,10 +38,10 @@ export class ResponseBufferPool {
     return new Uint8Array(memory!, 0, bytes);
   };
 
-  giveBack(memory: ArrayBuffer): void {
+  release(memory: ArrayBuffer): void {
     this.#buffers.push(memory);
     this.#pooledBytes += memory.byteLength;
-    while (this.#pooledBytes > this.keptBytesMax) {
+    while (this.#pooledBytes > this.pooledBytesMax) {
       const oldest = this.#buffers.shift()!;
       this.#pooledBytes -= oldest.byteLength;
       oldest.transfer(0); // frees it now, and not at the next full collection

@@ -39,7 +39,7 @@ class Bench {
         tell: (report) => {
           if (report.kind !== "answer-parts") throw new Error(report.why);
           this.encodedParts += report.parts.length;
-          this.responses.report(report);
+          this.responses.handleReport(report);
         },
       },
       clock: this.time,
@@ -49,7 +49,7 @@ class Bench {
 
   results(outcomes: readonly CommandOutcome[]): readonly Result[] {
     return outcomes.map((outcome) =>
-      this.#encoder.outcome(outcome, { answerAs: undefined, raftTerm: 4 as Term }),
+      this.#encoder.encodeCommand(outcome, { answerAs: undefined, raftTerm: 4 as Term }),
     );
   }
 

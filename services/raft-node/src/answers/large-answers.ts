@@ -19,14 +19,14 @@ interface LargeResponse {
   readonly parts: (Uint8Array | undefined)[];
   totalBytes: number;
   /** The number of parts that the applier was asked for. */
-  wanted: number;
+  wantedParts: number;
   complete: boolean;
   /** The index of the first part that the gateway still needs. */
   neededFrom: number;
   /** Requests for parts that are not encoded yet, or for the size. */
   waiting: { readonly index: number; readonly send: SendPart }[];
   lastRequestedAt: number;
-  forgetting: Timer | undefined;
+  expiryTimer: Timer | undefined;
 }
 
 /**
@@ -44,7 +44,7 @@ export class LargeResponses {
     return this.#responses.size;
   }
 
-  report({ id, parts, totalBytes, complete }: ResponsePartsReport): void {
+  handleReport({ id, parts, totalBytes, complete }: ResponsePartsReport): void {
     const isFirst = totalBytes === 0 && parts.length === 0 && !complete;
     const response = this.#responses.get(id) ?? (isFirst ? this.#open(id) : undefined);
     if (response === undefined) return; // the gateway does not need it any more
@@ -68,20 +68,20 @@ export class LargeResponses {
     if (isReady(response, index)) return send?.(encodePart(response, index));
     if (send !== undefined) {
       response.waiting.push({ index, send });
-      response.wanted = Math.max(response.wanted, index + 1);
+      response.wantedParts = Math.max(response.wantedParts, index + 1);
     }
-    this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: response.wanted });
+    this.dependencies.applier.tell({ kind: "answer-parts", id, wantedParts: response.wantedParts });
   }
 
   close(): void {
-    for (const { forgetting } of this.#responses.values()) forgetting?.cancel();
+    for (const { expiryTimer: forgetting } of this.#responses.values()) forgetting?.cancel();
     this.#responses.clear();
   }
 
   #requestSize(id: bigint, response: LargeResponse, send: SendPart): void {
     if (isReady(response, SIZE_ONLY_INDEX)) return send(encodePart(response, SIZE_ONLY_INDEX));
     response.waiting.push({ index: SIZE_ONLY_INDEX, send });
-    this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: response.wanted, wantsSize: true });
+    this.dependencies.applier.tell({ kind: "answer-parts", id, wantedParts: response.wantedParts, wantsSize: true });
   }
 
   #open(id: bigint): LargeResponse {
@@ -89,12 +89,12 @@ export class LargeResponses {
     const response: LargeResponse = {
       parts: [],
       totalBytes: 0,
-      wanted: 0,
+      wantedParts: 0,
       complete: false,
       neededFrom: 0,
       waiting: [],
       lastRequestedAt,
-      forgetting: undefined,
+      expiryTimer: undefined,
     };
     this.#responses.set(id, response);
     this.#scheduleExpiry(id, response, IDLE_TIMEOUT_MS);
@@ -104,7 +104,7 @@ export class LargeResponses {
   /** Each response has one timer, however often parts of it are requested. */
   #scheduleExpiry(id: bigint, response: LargeResponse, afterMs: number): void {
     const { clock } = this.dependencies;
-    response.forgetting = clock.setTimer(afterMs, () => {
+    response.expiryTimer = clock.setTimer(afterMs, () => {
       const leftMs = response.lastRequestedAt + IDLE_TIMEOUT_MS - clock.now();
       if (leftMs > 0) this.#scheduleExpiry(id, response, leftMs);
       else this.#forget(id, response);
@@ -112,9 +112,9 @@ export class LargeResponses {
   }
 
   #forget(id: bigint, response: LargeResponse): void {
-    response.forgetting?.cancel();
+    response.expiryTimer?.cancel();
     this.#responses.delete(id);
-    if (!response.complete) this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: undefined });
+    if (!response.complete) this.dependencies.applier.tell({ kind: "answer-parts", id, wantedParts: undefined });
   }
 }
 

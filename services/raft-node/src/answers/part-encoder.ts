@@ -1,5 +1,5 @@
 import type { ActorRef, Clock } from "@quorate/base";
-import { UnreadRanges, type LeaseId, type ResponseOp, type Revision } from "@quorate/mvcc";
+import { UnreadRangeReader, type LeaseId, type ResponseOp, type Revision } from "@quorate/mvcc";
 import type { StateMachine } from "@quorate/state-machine";
 import {
   retainedResponseBytes,
@@ -22,7 +22,7 @@ export interface PartEncoderOptions {
 export interface PartEncoderDependencies {
   /** Read again at each step, because a snapshot replaces the state machine. */
   readonly state: {
-    readonly stateMachine: Pick<StateMachine, "current" | "hasRowsAt" | "fewLeaseKeys" | "scanLeaseKeys">;
+    readonly stateMachine: Pick<StateMachine, "current" | "hasRowsAt" | "leaseKeysIfSmall" | "scanLeaseKeys">;
   };
   readonly reports: ActorRef<ResponsePartsReport | ResponseFailedReport>;
   readonly clock: Clock;
@@ -39,8 +39,8 @@ interface OpenResponse {
   /** Until this time the physical compaction must keep `revision` for this response. */
   pinnedUntil: number;
   totalBytes: number;
-  encoded: number;
-  wanted: number;
+  encodedParts: number;
+  wantedParts: number;
   wantsSize: boolean;
 }
 
@@ -70,7 +70,7 @@ export class PartEncoder {
   readonly #due = new Set<OpenResponse>();
   /** Callbacks that abort the responses which keep scans of the state open. */
   readonly #scanAborts = new Set<() => void>();
-  readonly #ranges: UnreadRanges;
+  readonly #ranges: UnreadRangeReader;
   #bufferedBytes = 0;
   #isScheduled = false;
   #isPaused = false;
@@ -82,7 +82,7 @@ export class PartEncoder {
     this.#nextId = options.firstResponseId;
     const { inMemoryResponseBytes: wholeResponseBytes = Infinity } = options;
     const sortedBytes = (): number => wholeResponseBytes / this.#started.size;
-    this.#ranges = new UnreadRanges(() => dependencies.state.stateMachine.current, { sortedBytes });
+    this.#ranges = new UnreadRangeReader(() => dependencies.state.stateMachine.current, { sortedBytes });
   }
 
   /** The oldest revision that an open response still reads, or Infinity. The physical compaction must not go beyond it. */
@@ -110,7 +110,7 @@ export class PartEncoder {
 
   /** Encodes the `keys` fields of a LeaseTimeToLiveResponse, as a result without a header. */
   leaseKeys(lease: LeaseId): Extract<Result, { readonly ok: true }> {
-    const inlineKeys = this.dependencies.state.stateMachine.fewLeaseKeys(lease, INLINE_KEYS_BYTES_MAX);
+    const inlineKeys = this.dependencies.state.stateMachine.leaseKeysIfSmall(lease, INLINE_KEYS_BYTES_MAX);
     if (inlineKeys?.length === 0) return { ok: true, bytes: new Uint8Array(0) };
     if (inlineKeys !== undefined) {
       const parts = [...leaseKeyParts([inlineKeys], [inlineKeys])].filter((part) => typeof part === "object");
@@ -154,8 +154,8 @@ export class PartEncoder {
       openedAt: clock.now(),
       pinnedUntil: clock.now() + FIRST_REQUEST_TIMEOUT_MS,
       totalBytes: 0,
-      encoded: 0,
-      wanted: 0,
+      encodedParts: 0,
+      wantedParts: 0,
       wantsSize: false,
     });
     // Reported before the result, so that `LargeResponses` knows the response when the gateway asks for its first part.
@@ -163,14 +163,14 @@ export class PartEncoder {
     return id;
   }
 
-  requestParts({ id, wanted, wantsSize }: ResponsePartsMessage): void {
+  requestParts({ id, wantedParts: wanted, wantsSize }: ResponsePartsMessage): void {
     const response = this.#open.get(id);
     if (response === undefined) return;
     if (wanted === undefined) return this.#close(response);
     const { idle, all } = RESPONSE_PIN_MS;
-    const progressedAt = wanted > response.wanted ? this.dependencies.clock.now() : response.openedAt;
+    const progressedAt = wanted > response.wantedParts ? this.dependencies.clock.now() : response.openedAt;
     response.pinnedUntil = Math.min(response.openedAt + all, Math.max(response.pinnedUntil, progressedAt + idle));
-    response.wanted = wanted;
+    response.wantedParts = wanted;
     response.wantsSize ||= wantsSize === true;
     if (wanted > 0 || response.wantsSize) this.#started.add(response);
     if (isDue(response)) this.#due.add(response);
@@ -229,8 +229,8 @@ export class PartEncoder {
         if (typeof value === "number") response.totalBytes = value;
         if (typeof value !== "object") continue;
         parts.push(value);
-        response.encoded += 1;
-        if (response.encoded * PART_BYTES >= response.totalBytes) return true;
+        response.encodedParts += 1;
+        if (response.encodedParts * PART_BYTES >= response.totalBytes) return true;
       }
       return false;
     } catch (error) {
@@ -240,7 +240,7 @@ export class PartEncoder {
   }
 }
 
-function isDue({ encoded, wanted, wantsSize, totalBytes }: OpenResponse): boolean {
+function isDue({ encodedParts: encoded, wantedParts: wanted, wantsSize, totalBytes }: OpenResponse): boolean {
   return encoded < wanted || (wantsSize && totalBytes === 0);
 }
 

@@ -16,7 +16,7 @@ import type { ResultEncoder, ResponseContext } from "./answer-encoder";
 import { reportResponseFailure } from "./answer-failure";
 import type { ResponseBufferPool } from "./answer-memory";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
-import { internalFailure, TOO_LATE } from "../messages/node-answers";
+import { internalFailure, TIMED_OUT_RESULT } from "../messages/node-answers";
 
 export interface ReadExecutorOptions {
   /**
@@ -38,7 +38,7 @@ export interface ReadExecutorDependencies {
   /** Default: new memory for each response. */
   readonly memory?: ResponseBufferPool;
   /** The key-value cache. It is notified when no slice refers to its rows, so that it may evict some. */
-  readonly cache?: { tidy(): void };
+  readonly cache?: { trim(): void };
 }
 
 type ReadMessage = Extract<ApplierMessage, { kind: "read" }>;
@@ -53,7 +53,7 @@ interface PendingRead {
 
 interface ReadJob {
   readonly pending: PendingRead;
-  readonly to: ResponseContext;
+  readonly context: ResponseContext;
   /** The last entry that the state includes. */
   readonly index: number;
 }
@@ -148,7 +148,7 @@ export class ReadExecutor {
     const isContended = length === "long" && this.#queue.size > 0 && this.#contendedTurnsLeft > 0;
     const rows = length === "steps" || isContended ? this.#stepRows : sliceRowsMax;
     const budget: RangeBudget = { bytes, rows };
-    const job = { pending, to: context, index: this.dependencies.state.stateMachine.position.index };
+    const job = { pending, context, index: this.dependencies.state.stateMachine.position.index };
     const results: (Result | RangeResult)[] = [];
     // If the request has only a few long reads, each gets some rows. Otherwise the last one might be sent again and again without progress.
     const rowsMin =
@@ -181,7 +181,7 @@ export class ReadExecutor {
       const outcome = isUnread
         ? stateMachine.read({ ...command, kind: "unread" }, budget)
         : (this.#readOfferedJobs(command, read.bytes, budget) ?? stateMachine.read(command, budget));
-      if (!("run" in outcome)) return this.dependencies.encoder.read(outcome, job.to);
+      if (!("run" in outcome)) return this.dependencies.encoder.encodeRead(outcome, job.context);
       if (reads.length === 1 && length !== "long") return this.#startSteppedRead({ ...job, unfinished: outcome });
       // The other reads must not wait for this one. It gets an empty response, and the gateway asks again.
       outcome.run[Symbol.dispose]();
@@ -252,7 +252,7 @@ export class ReadExecutor {
 
   #step(read: SteppedRead): number {
     const isLate = this.dependencies.clock.now() >= read.pending.deadline!;
-    const result = isLate ? TOO_LATE : this.#runStep(read);
+    const result = isLate ? TIMED_OUT_RESULT : this.#runStep(read);
     if (result === undefined) this.#queue.push(read);
     else {
       read.unfinished.run[Symbol.dispose]();
@@ -262,14 +262,14 @@ export class ReadExecutor {
     return STEP_FRACTION;
   }
 
-  #runStep({ unfinished, to }: SteppedRead): Result | RangeResult | undefined {
+  #runStep({ unfinished, context: to }: SteppedRead): Result | RangeResult | undefined {
     const { kind, run } = unfinished;
     try {
       const stepResult = run.step({ bytes: this.options.sliceBytesMax, rows: this.#stepRows });
       if (stepResult === undefined) return undefined;
       if ("error" in stepResult) return { ok: false, failure: failureOf(stepResult.error) };
       const { response } = stepResult;
-      return this.dependencies.encoder.read(
+      return this.dependencies.encoder.encodeRead(
         "kvs" in response ? { ok: true, kind: "range", response } : { ok: true, kind: "txn", response },
         to,
       );
@@ -283,6 +283,6 @@ export class ReadExecutor {
   #reportResults({ pending: asked, index }: ReadJob, results: readonly (Result | RangeResult)[]): void {
     const bytes = encodeReadResults(results, this.dependencies.memory?.take);
     this.dependencies.reports.tell({ kind: "read-answer", id: asked.message.id, bytes, index });
-    this.dependencies.cache?.tidy();
+    this.dependencies.cache?.trim();
   }
 }

@@ -22,7 +22,7 @@ import {
   encodeReadRequest,
   type RawCommand,
 } from "@quorate/wire";
-import { KEPT_IDLE_MS, KEPT_MS_MAX } from "../watch-feed/kept-history";
+import { RETAIN_IDLE_MS, RETAIN_MS_MAX } from "../watch-feed/kept-history";
 import { AppliedState } from "../disk/applied-state";
 import { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
@@ -59,7 +59,7 @@ function build(place = new MemoryStateDisks<StateColumn>(STATE_COLUMNS), crashes
       firstResponseId: 1n,
       ...memory,
     },
-    { state, snapshots, holdMarkers: new MemoryHoldMarkerStore(), crashes, ...shared },
+    { state, snapshots, holdMarkers: new MemoryHoldMarkerStore(), crashDetector: crashes, ...shared },
   );
   return { actor, reports, time, place, state, disk: place.disk };
 }
@@ -180,7 +180,7 @@ describe("ApplierActor", () => {
     expect(write(reading("medium"))).toBeDefined();
     expect(write(reading("small"))).toBeUndefined();
 
-    actor.receive({ kind: "answer-parts", id: unfetched[0]!, wanted: undefined });
+    actor.receive({ kind: "answer-parts", id: unfetched[0]!, wantedParts: undefined });
     expect(write(reading("medium"))).toBeUndefined();
   });
 
@@ -281,9 +281,9 @@ describe("ApplierActor", () => {
       const { reports, time, history, machine } = start();
       const fed = reports.flatMap((report) => (report.kind === "feed" ? decodeFeedBatch(report.batch!) : []));
       expect(fed).toMatchObject([{ bare: true, changedPrefixes: [Buffer.from("large"), Buffer.from("b")] }]);
-      time.advance(KEPT_IDLE_MS - 1);
+      time.advance(RETAIN_IDLE_MS - 1);
       expect([history(false), history(true)]).toEqual(["compacted", "large,b"]);
-      time.advance(KEPT_IDLE_MS + 100);
+      time.advance(RETAIN_IDLE_MS + 100);
       expect([history(true), machine.physicallyCompacted]).toEqual(["compacted", 4]);
     });
 
@@ -291,7 +291,7 @@ describe("ApplierActor", () => {
       "keeps the events until the fan-out of its process needs them from %s",
       (from) => {
         const { time, history, need, machine } = start(-1);
-        time.advance(KEPT_MS_MAX / 2);
+        time.advance(RETAIN_MS_MAX / 2);
         expect([history(false), history(true)]).toEqual(["compacted", "large,b"]);
         need(from);
         time.advance(100);
@@ -304,7 +304,7 @@ describe("ApplierActor", () => {
       ["the fan-out of its process stays behind", -1],
     ])("compacts in the end, even if %s", (_, neededFrom) => {
       const { time, history, machine } = start(neededFrom);
-      for (let passed = 0; passed < KEPT_MS_MAX; passed += 1000) {
+      for (let passed = 0; passed < RETAIN_MS_MAX; passed += 1000) {
         expect(history(true)).toBe("large,b");
         time.advance(1000);
       }
@@ -430,9 +430,9 @@ describe("ApplierActor", () => {
 describe("an entry that has ended earlier processes", () => {
   it("is not tried again: the member is held there, and reports all of its requests", () => {
     const deadly = {
-      isCareful: true,
+      isSingleStepping: true,
       crashesProcess: (index: number) => index === 2,
-      survived: () => undefined,
+      recordSurvival: () => undefined,
     };
     const { actor, reports } = build(undefined, deadly);
     apply(actor, [

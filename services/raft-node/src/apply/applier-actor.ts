@@ -2,20 +2,20 @@ import { type Actor, type ActorRef, assertNever, type Clock, pushAll } from "@qu
 import type { Entry, LogIndex, MemberId } from "@quorate/raft";
 import type { ApplyResult, CommandOutcome, CommittedEntry, StateColumn } from "@quorate/state-machine";
 import type { KeyValueBatch } from "@quorate/storage";
-import { contained } from "@quorate/telemetry";
+import { guardTelemetry } from "@quorate/telemetry";
 import { encodeReadResults, ResponseEncoder, type Result } from "@quorate/wire";
 import { reportResponseFailure } from "../answers/answer-failure";
-import type { ApplyCrashes } from "./apply-crashes";
-import { EntryApplier, type Applied, type ApplyMemory } from "./entry-applier";
+import type { ApplyCrashDetector } from "./apply-crashes";
+import { EntryApplier, type AppliedEntries, type ApplyMemoryLimits } from "./entry-applier";
 import type { HoldMarkerStore } from "./hold-mark";
 import { ResultEncoder, type ResponseContext } from "../answers/answer-encoder";
 import { PartEncoder, type PartEncoderOptions } from "../answers/part-encoder";
 import type { BackgroundPace } from "../disk/background-pace";
 import { BackgroundWork, type BackgroundWorkOptions } from "./background-work";
-import { CacheKeeper, type CacheRoom } from "./cache-keeper";
+import { CacheSizer, type CacheHeadroom } from "./cache-keeper";
 import { FeedSource } from "../watch-feed/feed-source";
 import { revisionTraces } from "../watch-feed/revision-traces";
-import { KeptHistory } from "../watch-feed/kept-history";
+import { RetainedHistory } from "../watch-feed/kept-history";
 import { Scrub, StatePass } from "../disk/scrub";
 import { ThreadMeters } from "../meters/thread-meters";
 import { ResponseBufferPool } from "../answers/answer-memory";
@@ -25,7 +25,7 @@ import type { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { EntryResponse, ApplierMessage, ApplierReport, ApplyMessage } from "../messages/applier-messages";
 import { internalFailure } from "../messages/node-answers";
 
-export interface ApplierOptions extends ReadExecutorOptions, PartEncoderOptions, ApplyMemory {
+export interface ApplierOptions extends ReadExecutorOptions, PartEncoderOptions, ApplyMemoryLimits {
   /** The most bytes that the pool of response buffers keeps. See `MemoryBudget`. */
   readonly responsePoolBytes?: number;
   readonly clusterId: bigint;
@@ -46,7 +46,7 @@ export interface ApplierDependencies {
   readonly state: AppliedState;
   readonly snapshots: SnapshotHandler;
   readonly holdMarkers: HoldMarkerStore;
-  readonly crashes: ApplyCrashes;
+  readonly crashDetector: ApplyCrashDetector;
   readonly reports: ActorRef<ApplierReport>;
   readonly clock: Clock;
   /** Paces background work. It must be the instance that `snapshots` uses. */
@@ -56,7 +56,7 @@ export interface ApplierDependencies {
   /** Called after a write to the state. See `EntryApplierDependencies`. */
   readonly written?: () => void;
   /** The memory that is available for the cache. See `CacheSizerDependencies`. */
-  readonly cacheRoom?: CacheRoom | undefined;
+  readonly cacheHeadroom?: CacheHeadroom | undefined;
 }
 
 type ReadMessage = Extract<ApplierMessage, { kind: "read" | "lease-list" | "lease-keys" }>;
@@ -69,7 +69,7 @@ const DATABASE_SIZE_EVERY_MS = 1000;
  * has the changes and the applied index together. Reads that waited for these entries are answered after it.
  */
 export class ApplierActor implements Actor<ApplierMessage>, Disposable {
-  private readonly dependencies: Required<Omit<ApplierDependencies, "cacheRoom">>;
+  private readonly dependencies: Required<Omit<ApplierDependencies, "cacheHeadroom">>;
   readonly #entries: EntryApplier;
   /** The batch with which `#sync` writes the position. */
   #syncBatch: KeyValueBatch<StateColumn>;
@@ -78,9 +78,9 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   #pendingApplies: ApplyMessage[] = [];
   #pendingReads: ReadMessage[] = [];
   readonly #feed: FeedSource;
-  readonly #retainedHistory: KeptHistory;
+  readonly #retainedHistory: RetainedHistory;
   readonly #background: BackgroundWork;
-  readonly #cache: CacheKeeper;
+  readonly #cache: CacheSizer;
   readonly #bufferPool: ResponseBufferPool;
   readonly #readExecutor: ReadExecutor;
   readonly #scrub: Scrub | undefined;
@@ -102,16 +102,16 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       written = () => undefined,
     } = dependencies;
     this.dependencies = { ...dependencies, meters, written };
-    const applied = (batch: Applied): void => this.#onBatchApplied(batch);
+    const applied = (batch: AppliedEntries): void => this.#onBatchApplied(batch);
     const unsentResponseBytes = (): number => this.#parts.bufferedBytes;
-    this.#entries = new EntryApplier(options, { ...this.dependencies, applied, unsentResponseBytes });
+    this.#entries = new EntryApplier(options, { ...this.dependencies, onApplied: applied, unsentResponseBytes });
     this.#syncBatch = state.store.batch();
     const encoder = new ResponseEncoder(options);
     this.#parts = new PartEncoder(options, { state, reports, clock });
     this.#resultEncoder = new ResultEncoder(encoder, this.#parts);
-    const retainedHistory = new KeptHistory(clock);
+    const retainedHistory = new RetainedHistory(clock);
     this.#retainedHistory = retainedHistory;
-    this.#feed = new FeedSource({ state, reports, kept: retainedHistory });
+    this.#feed = new FeedSource({ state, reports, retainedHistory });
     this.#background = new BackgroundWork(options.background, {
       state,
       reports,
@@ -119,10 +119,10 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       background,
       meters,
       encoder,
-      kept: retainedHistory,
+      retainedHistory,
       responses: this.#parts,
     });
-    this.#cache = new CacheKeeper(dependencies);
+    this.#cache = new CacheSizer(dependencies);
     this.#bufferPool = new ResponseBufferPool({ clock }, options.responsePoolBytes);
     this.#readExecutor = new ReadExecutor(options, {
       state,
@@ -148,20 +148,20 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     const { background } = this.dependencies;
     switch (message.kind) {
       case "apply":
-        background.requested(message.entries.length);
+        background.recordRequests(message.entries.length);
         this.#pendingApplies.push(message);
         return;
       case "read":
       case "lease-list":
       case "lease-keys":
-        background.requested();
+        background.recordRequests();
         this.#pendingReads.push(message);
         return;
       case "answer-parts":
-        background.requested();
+        background.recordRequests();
         return this.#parts.requestParts(message);
       case "memory":
-        return this.#bufferPool.giveBack(message.memory);
+        return this.#bufferPool.release(message.memory);
       case "feed":
         this.#feed.mode = message.mode;
         return;
@@ -169,7 +169,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
         this.#retainedHistory.neededFrom = message.from;
         return;
       case "history":
-        background.requested();
+        background.recordRequests();
         this.#feed.enqueueHistoryRequest(message);
         return;
       case "maintenance":
@@ -237,17 +237,17 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#entries.apply(messages);
   }
 
-  #onBatchApplied({ messages, entries, result, before }: Applied): void {
+  #onBatchApplied({ messages, entries, result, before }: AppliedEntries): void {
     const { reports } = this.dependencies;
     const { stateMachine } = this.dependencies.state;
-    this.#background.applied();
+    this.#background.onApplied();
     const responses = this.#encodeResponses(messages, entries, result);
     const pendingReports: ApplierReport[] = [];
     // The responses go first because clients wait for them. Encoding the events for the feed may take a while.
     if (responses.length > 0 && this.#feed.hasEvents) reports.tell({ kind: "answers", responses });
     else if (responses.length > 0) pendingReports.push({ kind: "answers", responses });
-    const traces = contained("tracing", () => revisionTraces(messages, result.outcomes, before.revision));
-    pushAll(pendingReports, this.#feed.batch(before, result, messages.at(-1)!.raftTerm, traces));
+    const traces = guardTelemetry("tracing", () => revisionTraces(messages, result.outcomes, before.revision));
+    pushAll(pendingReports, this.#feed.encodeBatch(before, result, messages.at(-1)!.raftTerm, traces));
     const { position, condition } = stateMachine;
     this.#retainedHistory.applied(before.compactRevision, position.compactRevision);
     const { leases, effectHashes } = result;
@@ -282,7 +282,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#unsyncedEntries = 0;
     this.#unsyncedBytes = 0;
     const { index } = state.stateMachine.position;
-    this.#entries.durable(index);
+    this.#entries.onDurable(index);
     reports.tell({ kind: "applied-durably", index: index as LogIndex });
   }
 
@@ -322,7 +322,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   ): EntryResponse {
     const results = outcomes.map((outcome): Result => {
       try {
-        const result = this.#resultEncoder.outcome(outcome, context);
+        const result = this.#resultEncoder.encodeCommand(outcome, context);
         const cost = costs?.get(outcome);
         return cost === undefined ? result : { ...result, cost };
       } catch (error) {

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { CRASHES_FILE, FileApplyCrashes } from "./apply-crashes";
+import { CRASHES_FILE, FileApplyCrashDetector } from "./apply-crashes";
 
 describe("entries that end the process", () => {
   let directory: string;
@@ -11,8 +11,8 @@ describe("entries that end the process", () => {
 
   /** Starts at `applied`, and applies entries up to `last`, where the process ends. Returns what happened at the last entry. */
   function live(applied: number, last: number): string {
-    const crashes = new FileApplyCrashes(directory, applied);
-    if (!crashes.isCareful) return "applied with others";
+    const crashes = new FileApplyCrashDetector(directory, applied);
+    if (!crashes.isSingleStepping) return "applied with others";
     for (let index = applied + 1; index <= last; index += 1)
       if (crashes.crashesProcess(index)) return `deadly: ${index}`;
     return "applied alone";
@@ -42,9 +42,9 @@ describe("entries that end the process", () => {
 
   it("do not include entries that fail while the process goes on", () => {
     for (let start = 0; start < 20; start += 1) {
-      const crashes = new FileApplyCrashes(directory, 10);
+      const crashes = new FileApplyCrashDetector(directory, 10);
       expect(crashes.crashesProcess(11)).toBe(false);
-      crashes.survived();
+      crashes.recordSurvival();
     }
   });
 
@@ -56,9 +56,9 @@ describe("entries that end the process", () => {
 
   it("are no longer searched once a process has applied many entries", () => {
     for (let start = 0; start < 4; start += 1) live(10, 10);
-    const crashes = new FileApplyCrashes(directory, 10);
-    expect(crashes.isCareful).toBe(true);
+    const crashes = new FileApplyCrashDetector(directory, 10);
+    expect(crashes.isSingleStepping).toBe(true);
     for (let index = 11; index <= 1011; index += 1) crashes.crashesProcess(index);
-    expect(crashes.isCareful).toBe(false);
+    expect(crashes.isSingleStepping).toBe(false);
   });
 });

@@ -1,17 +1,17 @@
 /* eslint-disable quorate/no-blocking-calls -- runs in the applier thread */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { tryReadJsonFile, storedJson } from "@quorate/storage";
+import { tryReadJsonFile, formatStoredJson } from "@quorate/storage";
 import * as z from "zod";
 
 /** Detects an entry that crashes the whole process, for example because it takes all memory. There is no exception to catch then, and each restart would apply the entry again. */
-export interface ApplyCrashes {
+export interface ApplyCrashDetector {
   /** True if several processes in a row started at the same applied index. Entries are then applied one at a time, to find the one at fault. */
-  readonly isCareful: boolean;
+  readonly isSingleStepping: boolean;
   /** Must be called before an entry is applied while `isSingleStepping`. Returns whether the entry has crashed too many processes. */
   crashesProcess(index: number): boolean;
   /** Records that the entry of the last `crashesProcess` call has failed without crashing the process. */
-  survived(): void;
+  recordSurvival(): void;
 }
 
 export const CRASHES_FILE = "applying.json";
@@ -36,7 +36,7 @@ const CRASH_RECORD_JSON = { format: 1, schema: CRASH_RECORD };
 const EMPTY_RECORD: CrashRecord = { applied: -1, starts: 0, trying: -1, deaths: 0 };
 
 /** Keeps its record in a file of the data directory. The file needs no sync, because written data outlives the process. */
-export class FileApplyCrashes implements ApplyCrashes {
+export class FileApplyCrashDetector implements ApplyCrashDetector {
   readonly #path: string;
   readonly #appliedAtStart: number;
   #record: CrashRecord;
@@ -56,7 +56,7 @@ export class FileApplyCrashes implements ApplyCrashes {
     this.#write();
   }
 
-  get isCareful(): boolean {
+  get isSingleStepping(): boolean {
     const { starts, trying } = this.#record;
     return starts > STARTS_MAX && trying <= this.#appliedAtStart + SINGLE_STEP_ENTRIES;
   }
@@ -69,13 +69,13 @@ export class FileApplyCrashes implements ApplyCrashes {
     return false;
   }
 
-  survived(): void {
+  recordSurvival(): void {
     if (this.#record.trying === -1) return;
     this.#record = { ...this.#record, trying: -1, deaths: 0 };
     this.#write();
   }
 
   #write(): void {
-    writeFileSync(this.#path, storedJson(CRASH_RECORD_JSON, this.#record));
+    writeFileSync(this.#path, formatStoredJson(CRASH_RECORD_JSON, this.#record));
   }
 }

@@ -38,7 +38,7 @@ class Bench {
     pace?: { quotaBytes: number; phase: number },
   ) {
     this.store = new MemoryKeyValueStore<StateColumn>(disk);
-    this.stateMachine = new StateMachine({}, { view: this.store, sawKey: this.queues.sawKey });
+    this.stateMachine = new StateMachine({}, { view: this.store, onKey: this.queues.sawKey });
     this.work = new BackgroundWork(
       { stepWork: 4, stepPauseMs: PAUSE_MS, pace },
       {
@@ -55,7 +55,7 @@ class Bench {
   }
 
   reload(): void {
-    this.stateMachine = new StateMachine({}, { view: this.store, sawKey: this.queues.sawKey });
+    this.stateMachine = new StateMachine({}, { view: this.store, onKey: this.queues.sawKey });
   }
 
   apply(...commands: Command[]): void {
@@ -121,7 +121,7 @@ describe("BackgroundWork", () => {
     const [paced, other] = [new Bench(undefined, { quotaBytes: Infinity, phase: 1 }), new Bench()];
     const [hash, otherHash] = [paced, other].map((bench) => {
       bench.overwrite(20).compact(21);
-      bench.work.applied();
+      bench.work.onApplied();
       const id = bench.ask({ kind: "hash-kv", revision: 21 as Revision });
       bench.time.advance(300);
       return bench.hash(id);
@@ -153,7 +153,7 @@ describe("BackgroundWork", () => {
     const bench = new Bench().overwrite(20);
     bench.time.advance(1000);
     bench.promptSteps = 0;
-    bench.background.requested(requests);
+    bench.background.recordRequests(requests);
     const id = bench.ask({ kind: "hash-kv", revision: 0 as Revision });
     bench.time.advance(199);
     expect(bench.hash(id)).toBeDefined();
@@ -320,7 +320,7 @@ describe("the census of queues", () => {
     expect(bench.queues.count(bench.stateMachine)).toEqual(expected);
 
     const census = new QueueCensus();
-    const restarted = new StateMachine({}, { view: bench.store, sawKey: census.sawKey });
+    const restarted = new StateMachine({}, { view: bench.store, onKey: census.sawKey });
     while (!restarted.isCounted) restarted.countAhead(4);
     expect(census.count(restarted)).toEqual(expected);
   });

@@ -1,5 +1,5 @@
 import { type ActorRef, assertNever, type Clock, EMPTY_BYTES, type Timer, utf8 } from "@quorate/base";
-import type { HashRun, Revision } from "@quorate/mvcc";
+import type { IncrementalHash, Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
 import { failureOf, type ResponseEncoder, type Result } from "@quorate/wire";
 import { reportResponseFailure } from "../answers/answer-failure";
@@ -14,9 +14,9 @@ import { CompactionPace, type CompactionPaceOptions } from "./compaction-pace";
 import { UsageQueries } from "./usage-queries";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { AppliedState } from "../disk/applied-state";
-import type { KeptHistory } from "../watch-feed/kept-history";
-import { KeyCounting } from "./key-counting";
-import { encodeResults, internalFailure, refusal, TOO_LATE } from "../messages/node-answers";
+import type { RetainedHistory } from "../watch-feed/kept-history";
+import { KeyCounter } from "./key-counting";
+import { encodeResults, internalFailure, encodeRefusalResponse, TIMED_OUT_RESULT } from "../messages/node-answers";
 
 export interface BackgroundWorkOptions {
   /** The most work in one step, in rows of ordinary size. */
@@ -35,7 +35,7 @@ export interface BackgroundWorkDependencies {
   readonly state: Pick<AppliedState, "store" | "stateMachine" | "reload" | "queues">;
   readonly encoder: ResponseEncoder;
   /** The history that is retained for fan-outs, which compaction must not delete yet. Default: none. */
-  readonly kept?: Pick<KeptHistory, "compactRevision">;
+  readonly retainedHistory?: Pick<RetainedHistory, "compactRevision">;
   /** The large responses that still read history. Default: there are none. */
   readonly responses?: { readonly neededRevision: number };
   readonly reports: ActorRef<CompactionReport | MaintenanceReport | ResponseFailedReport>;
@@ -60,7 +60,7 @@ interface HashJob {
 
 /** The running hash, and how its result is encoded. */
 interface RunningHash {
-  readonly run: HashRun;
+  readonly run: IncrementalHash;
   readonly job: HashJob;
   readonly encode: (hash: number) => Uint8Array;
 }
@@ -90,7 +90,7 @@ export class BackgroundWork {
   readonly #pace: CompactionPace | undefined;
   #isHashTurn = false;
   #isPaused = false;
-  readonly #keyCounting: KeyCounting;
+  readonly #keyCounting: KeyCounter;
   readonly #usage: UsageQueries;
 
   constructor(
@@ -98,7 +98,7 @@ export class BackgroundWork {
     private readonly dependencies: BackgroundWorkDependencies,
   ) {
     this.#pace = options.pace && new CompactionPace(options.pace);
-    this.#keyCounting = new KeyCounting(options, dependencies);
+    this.#keyCounting = new KeyCounter(options, dependencies);
     const { state, clock, reports } = dependencies;
     this.#usage = new UsageQueries({
       state,
@@ -110,9 +110,9 @@ export class BackgroundWork {
   }
 
   /** Called after the store has changed. */
-  applied(): void {
-    this.#pace?.applied(this.dependencies.clock.now());
-    this.#keyCounting.goOn();
+  onApplied(): void {
+    this.#pace?.recordApply(this.dependencies.clock.now());
+    this.#keyCounting.scheduleStep();
   }
 
   /** Called after a logical compaction of the store. */
@@ -147,7 +147,7 @@ export class BackgroundWork {
       case "compacted": {
         const timeout = this.dependencies.clock.setTimer(timeoutMs, () => {
           this.#waiters.delete(waiter);
-          this.#respond(id, TOO_LATE);
+          this.#respond(id, TIMED_OUT_RESULT);
         });
         const waiter: CompactionWaiter = { id, revision: query.revision, timeout };
         this.#waiters.add(waiter);
@@ -188,11 +188,11 @@ export class BackgroundWork {
 
   #schedule(waitMs = 0): void {
     const { clock, background } = this.dependencies;
-    const delayMs = Math.max(waitMs, background.restMs);
+    const delayMs = Math.max(waitMs, background.pauseMs);
     const at = clock.now() + delayMs;
     if (this.#nextTurn !== undefined && this.#nextTurn.at <= at) return;
     this.#nextTurn?.timer.cancel();
-    this.#nextTurn = { at, timer: background.afterRest(() => this.#runTurn(), delayMs) };
+    this.#nextTurn = { at, timer: background.scheduleStep(() => this.#runTurn(), delayMs) };
   }
 
   #runTurn(): void {
@@ -207,7 +207,7 @@ export class BackgroundWork {
     this.#isHashTurn = !this.#isHashTurn;
     this.#usage.step(stepWork);
     if (this.#isHashing && !this.#isCompacting && this.#usage.isIdle)
-      this.#schedule(this.dependencies.background.takeBulkRestMs());
+      this.#schedule(this.dependencies.background.reserveBulkPauseMs());
     else if (this.#isHashing || !this.#usage.isIdle) this.#schedule();
     else if (this.#isCompacting)
       this.#schedule(Math.max(this.#compactionWaitMs() ?? 0, this.#isCompactionBlocked ? stepPauseMs : 0));
@@ -240,7 +240,7 @@ export class BackgroundWork {
     const startedAt = clock.now();
     try {
       this.#compactionStep(work);
-      this.#pace?.stepped(startedAt, clock.now());
+      this.#pace?.recordStep(startedAt, clock.now());
     } catch (error) {
       reportResponseFailure(this.dependencies.reports, "a step of compaction", error);
       this.#isCompacting = false;
@@ -249,7 +249,7 @@ export class BackgroundWork {
   }
 
   #compactionStep(work: number): void {
-    const { state, reports, kept, responses } = this.dependencies;
+    const { state, reports, retainedHistory: kept, responses } = this.dependencies;
     const { stateMachine, store } = state;
     const before = stateMachine.physicallyCompacted;
     const { compactRevision } = stateMachine.position;
@@ -288,7 +288,7 @@ export class BackgroundWork {
     const isLate = this.dependencies.clock.now() >= job.deadline;
     const hash = isLate ? undefined : run.step(this.options.stepWork);
     if (hash === undefined && !isLate) return;
-    this.#endHash(job, hash === undefined ? TOO_LATE : { ok: true, bytes: encode(hash) });
+    this.#endHash(job, hash === undefined ? TIMED_OUT_RESULT : { ok: true, bytes: encode(hash) });
   }
 
   #endHash(job: HashJob, result: Result): void {
@@ -326,7 +326,7 @@ export class BackgroundWork {
   }
 
   #refuse({ id, raftTerm: term }: { readonly id: number; readonly raftTerm: Term }): void {
-    const bytes = refusal("overloaded", { term, leader: undefined });
+    const bytes = encodeRefusalResponse("overloaded", { term, leader: undefined });
     this.dependencies.reports.tell({ kind: "maintenance-answer", id, bytes });
   }
 }

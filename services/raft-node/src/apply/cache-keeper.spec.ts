@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { CacheKeeper } from "./cache-keeper";
+import { CacheSizer } from "./cache-keeper";
 
 function kept(roomBytes: number) {
   const clock = new VirtualTime();
@@ -7,16 +7,16 @@ function kept(roomBytes: number) {
   const cache = {
     bytes: 0,
     limit: Infinity,
-    tidy(): boolean {
+    reclaim(): boolean {
       cache.bytes = Math.max(Math.min(cache.bytes, cache.limit), cache.bytes - 100);
       return cache.bytes > cache.limit;
     },
   };
-  const keeper = new CacheKeeper({
+  const keeper = new CacheSizer({
     state: { stateMachine: { cache } },
     clock,
-    background: { afterRest: (step) => clock.setTimer(1, step) },
-    cacheRoom: { bytesMin: 20, freeBytes: 100, roomBytes: () => room.bytes },
+    background: { scheduleStep: (step) => clock.setTimer(1, step) },
+    cacheHeadroom: { bytesMin: 20, freeBytes: 100, headroomBytes: () => room.bytes },
   });
   return { clock, room, cache, keeper };
 }

@@ -1,43 +1,43 @@
-import { everyBeat, type Clock, type Timer } from "@quorate/base";
+import { setAlignedInterval, type Clock, type Timer } from "@quorate/base";
 import type { CacheBudget } from "@quorate/memory";
 import type { StateMachine } from "@quorate/state-machine";
 import type { BackgroundPace } from "../disk/background-pace";
 
 /** The memory that the process has for the cache. */
-export interface CacheRoom extends Pick<CacheBudget, "bytesMin" | "freeBytes"> {
+export interface CacheHeadroom extends Pick<CacheBudget, "bytesMin" | "freeBytes"> {
   /** How many more bytes the process may allocate before it is short of memory. Negative if it is short already. */
-  readonly roomBytes: () => number;
+  readonly headroomBytes: () => number;
 }
 
-export interface CacheKeeperDependencies {
+export interface CacheSizerDependencies {
   /** Read again at each step, because a snapshot replaces the state machine. */
   readonly state: { readonly stateMachine: Pick<StateMachine, "cache"> };
   readonly clock: Clock;
-  readonly background: Pick<BackgroundPace, "afterRest">;
+  readonly background: Pick<BackgroundPace, "scheduleStep">;
   /** Default: the cache may always have its largest size. */
-  readonly cacheRoom?: CacheRoom | undefined;
+  readonly cacheHeadroom?: CacheHeadroom | undefined;
 }
 
 const RESIZE_EVERY_MS = 1000;
 
 /** Lets the cache of key-values grow into free memory, and makes it give memory back when the process is short of it. */
-export class CacheKeeper {
+export class CacheSizer {
   #resizeTimer: Timer | undefined;
   #evictionTimer: Timer | undefined;
   /** The cache instance whose limit was last set. A snapshot or an exception replaces the instance. */
   #limitedCache: StateMachine["cache"] | undefined;
 
-  constructor(private readonly dependencies: CacheKeeperDependencies) {
+  constructor(private readonly dependencies: CacheSizerDependencies) {
     this.resume();
   }
 
   /** Shrinks the cache to its limit, in steps. Must be called after reads, once their responses are encoded. */
-  tidy(): void {
+  trim(): void {
     const { state, background } = this.dependencies;
-    if (!state.stateMachine.cache.tidy()) return;
-    this.#evictionTimer ??= background.afterRest(() => {
+    if (!state.stateMachine.cache.reclaim()) return;
+    this.#evictionTimer ??= background.scheduleStep(() => {
       this.#evictionTimer = undefined;
-      this.tidy();
+      this.trim();
     });
   }
 
@@ -50,17 +50,17 @@ export class CacheKeeper {
   }
 
   resume(): void {
-    const { clock, cacheRoom } = this.dependencies;
+    const { clock, cacheHeadroom: cacheRoom } = this.dependencies;
     if (cacheRoom === undefined) return;
     this.#setLimit(cacheRoom);
-    this.#resizeTimer ??= everyBeat(clock, RESIZE_EVERY_MS, () => {
+    this.#resizeTimer ??= setAlignedInterval(clock, RESIZE_EVERY_MS, () => {
       this.#setLimit(cacheRoom);
-      this.tidy();
+      this.trim();
     });
   }
 
   /** Sets the cache's limit from the free memory. Between the two thresholds the limit doesn't change, so that short-lived garbage doesn't make the cache evict and reload rows. */
-  #setLimit({ bytesMin, freeBytes, roomBytes }: CacheRoom): void {
+  #setLimit({ bytesMin, freeBytes, headroomBytes: roomBytes }: CacheHeadroom): void {
     const { cache } = this.dependencies.state.stateMachine;
     if (cache !== this.#limitedCache) cache.limit = bytesMin;
     this.#limitedCache = cache;

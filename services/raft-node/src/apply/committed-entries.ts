@@ -9,7 +9,7 @@ import { decodeCommandBatch, decodeMembershipEntry } from "@quorate/wire";
  *
  * @throws {UnsupportedVersionError} only newer builds know the kind of the entry.
  */
-export function committedEntry(entry: Entry): CommittedEntry {
+export function decodeCommittedEntry(entry: Entry): CommittedEntry {
   return { index: entry.index, term: entry.term, commands: decodeCommands(entry) };
 }
 

@@ -9,10 +9,10 @@ function stepsOf(phase: number, untilMs: number): number[] {
   const [pace, steps] = [new CompactionPace({ quotaBytes: 1000, phase }), [] as number[]];
   pace.begin(0);
   for (let now = 0; now < untilMs; now += 1) {
-    if (now % 100 === 0) pace.applied(now);
+    if (now % 100 === 0) pace.recordApply(now);
     if ((pace.waitMs(now, ROOMY) ?? 0) > 0) continue;
     steps.push(now);
-    pace.stepped(now, now + 1);
+    pace.recordStep(now, now + 1);
   }
   return steps;
 }
@@ -29,7 +29,7 @@ describe("the pace of a compaction", () => {
 
   it("ends when the member is idle, or needs the room", () => {
     const pace = new CompactionPace({ quotaBytes: 1000, phase: 0.5 });
-    pace.applied(0);
+    pace.recordApply(0);
     pace.begin(0);
     expect([pace.waitMs(100, ROOMY), pace.waitMs(500, ROOMY)]).toEqual([400, undefined]);
     const needs = [

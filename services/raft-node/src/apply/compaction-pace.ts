@@ -33,7 +33,7 @@ export class CompactionPace {
 
   constructor(private readonly options: CompactionPaceOptions) {}
 
-  applied(now: number): void {
+  recordApply(now: number): void {
     this.#appliedAt = now;
   }
 
@@ -43,7 +43,7 @@ export class CompactionPace {
     this.#nextStepAt = now + this.options.phase * SPREAD_MS;
   }
 
-  stepped(startedAt: number, now: number): void {
+  recordStep(startedAt: number, now: number): void {
     this.#nextStepAt = now + PAUSE_FACTOR * (now - startedAt);
   }
 

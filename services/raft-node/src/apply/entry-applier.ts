@@ -32,19 +32,19 @@ import {
   type StateColumn,
 } from "@quorate/state-machine";
 import type { KeyValueBatch } from "@quorate/storage";
-import { contained } from "@quorate/telemetry";
+import { guardTelemetry } from "@quorate/telemetry";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { AppliedState } from "../disk/applied-state";
-import type { ApplyCrashes } from "./apply-crashes";
-import { describeRequests, failingRequests } from "./failing-requests";
+import type { ApplyCrashDetector } from "./apply-crashes";
+import { describeRequests, findFailingRequests } from "./failing-requests";
 import type { ApplyFailureReport, ApplyMessage } from "../messages/applier-messages";
-import { committedEntry, withVoided } from "./committed-entries";
+import { decodeCommittedEntry, withVoided } from "./committed-entries";
 import { HeldEntry } from "./held-entry";
 import type { HoldMarker, HoldMarkerStore } from "./hold-mark";
 import { isRequestFault } from "../disk/damage";
 
 /** A batch of entries that were applied together and are in the store now. */
-export interface Applied {
+export interface AppliedEntries {
   readonly messages: readonly ApplyMessage[];
   readonly entries: readonly CommittedEntry[];
   readonly result: ApplyResult;
@@ -52,12 +52,12 @@ export interface Applied {
 }
 
 /** The memory limits for applying entries. See `MemoryBudget`. Default: no limits. */
-export interface ApplyMemory {
+export interface ApplyMemoryLimits {
   readonly applyStepBytes?: number;
   readonly applyResponseBytes?: number;
 }
 
-export interface EntryApplierOptions extends ApplyMemory {
+export interface EntryApplierOptions extends ApplyMemoryLimits {
   readonly memberId: MemberId;
   /** The index of an entry whose failing requests an operator has decided to void, on behalf of members that are down. */
   readonly voidEntry?: number | undefined;
@@ -68,9 +68,9 @@ export interface EntryApplierOptions extends ApplyMemory {
 export interface EntryApplierDependencies {
   readonly state: AppliedState;
   readonly holdMarkers: HoldMarkerStore;
-  readonly crashes: ApplyCrashes;
+  readonly crashDetector: ApplyCrashDetector;
   readonly reports: ActorRef<ApplyFailureReport>;
-  readonly applied: (applied: Applied) => void;
+  readonly onApplied: (applied: AppliedEntries) => void;
   /** Returns the bytes that responses which are not sent yet keep in memory. See `ApplyOptions`. */
   readonly unsentResponseBytes: () => number;
   readonly clock: Clock;
@@ -118,7 +118,7 @@ export class EntryApplier {
       },
     };
     this.#holdMarker = dependencies.holdMarkers.read();
-    this.durable(this.#appliedIndex);
+    this.onDurable(this.#appliedIndex);
   }
 
   apply(messages: readonly ApplyMessage[]): void {
@@ -127,14 +127,14 @@ export class EntryApplier {
     if (toApply.length === 0) return;
     const last = toApply.at(-1)!.entries.at(-1)!.index;
     const isMarkerAhead = this.#holdMarker !== undefined && this.#holdMarker.index > this.#appliedIndex;
-    const needsSingleSteps = this.dependencies.crashes.isCareful || (isMarkerAhead && this.#holdMarker!.index <= last);
+    const needsSingleSteps = this.dependencies.crashDetector.isSingleStepping || (isMarkerAhead && this.#holdMarker!.index <= last);
     if (needsSingleSteps) return this.#applyOneByOne(toApply.flatMap(splitByEntry), undefined);
     const failure = this.#tryApplyAll(toApply);
     if (failure !== undefined) this.#applyOneByOne(failure.messages.flatMap(splitByEntry), failure.error);
   }
 
   /** Called when everything up to `index` survives a power loss, and so is never applied again. Removes a hold marker in that range. */
-  durable(index: number): void {
+  onDurable(index: number): void {
     if (this.#holdMarker === undefined || this.#holdMarker.index > index) return;
     this.dependencies.holdMarkers.clear();
     this.#holdMarker = undefined;
@@ -145,7 +145,7 @@ export class EntryApplier {
     this.#batch = this.dependencies.state.store.batch();
     this.#heldEntry = undefined;
     this.#decision = undefined;
-    this.durable(this.#appliedIndex);
+    this.onDurable(this.#appliedIndex);
   }
 
   get #appliedIndex(): number {
@@ -178,9 +178,9 @@ export class EntryApplier {
    * were voided.
    */
   #checkCrashLoop(message: ApplyMessage): CrashingEntryError | undefined {
-    const { crashes } = this.dependencies;
+    const { crashDetector: crashes } = this.dependencies;
     const { index, commands } = this.#decodeEntry(message.entries[0]!);
-    if (!crashes.isCareful || commands.length === 0 || commands.some(({ kind }) => kind === "voided"))
+    if (!crashes.isSingleStepping || commands.length === 0 || commands.some(({ kind }) => kind === "voided"))
       return undefined;
     return crashes.crashesProcess(index) ? new CrashingEntryError(index) : undefined;
   }
@@ -237,8 +237,8 @@ export class EntryApplier {
     return decoded;
   }
 
-  #write(batch: Applied, startedAt: number): void {
-    const { state, applied, clock, meters } = this.dependencies;
+  #write(batch: AppliedEntries, startedAt: number): void {
+    const { state, onApplied: applied, clock, meters } = this.dependencies;
     const { entries, result } = batch;
     // Other members may rely on the report that this member hasn't applied the entry. Now it has, and it must not forget that, so the write is synced.
     const includesHeldEntry = this.#holdMarker !== undefined && entries.some(({ index }) => index === this.#holdMarker!.index);
@@ -246,13 +246,13 @@ export class EntryApplier {
     this.#batch.write({ sync: includesHeldEntry });
     const writtenAt = clock.now();
     meters.committed(writtenAt - appliedAt);
-    contained("metrics", () => meters.applied(entries, result, state.stateMachine, writtenAt - startedAt));
+    guardTelemetry("metrics", () => meters.applied(entries, result, state.stateMachine, writtenAt - startedAt));
     this.#reportVoided(entries);
     applied(batch);
   }
 
   #decodeEntry(entry: ApplyMessage["entries"][number]): CommittedEntry {
-    const committed = committedEntry(entry);
+    const committed = decodeCommittedEntry(entry);
     const { index, voided } = this.#decision ?? NOTHING_DECIDED;
     return index === entry.index ? withVoided(committed, voided) : committed;
   }
@@ -267,9 +267,9 @@ export class EntryApplier {
   }
 
   #hold(message: ApplyMessage, error: Error | undefined): void {
-    const { state, holdMarkers: marks, crashes, reports } = this.dependencies;
+    const { state, holdMarkers: marks, crashDetector: crashes, reports } = this.dependencies;
     const entry = this.#decodeEntry(message.entries[0]!);
-    if (!(error instanceof CrashingEntryError)) crashes.survived();
+    if (!(error instanceof CrashingEntryError)) crashes.recordSurvival();
     const failing = error === undefined ? [] : positionsToBlame(state, entry, error);
     const { index } = entry;
     const { memberId, mayHaveAppliedUpTo } = this.options;
@@ -295,7 +295,7 @@ export class EntryApplier {
    */
   #readAhead(messages: readonly ApplyMessage[]): void {
     const held = this.#heldEntry!;
-    for (const { entries } of messages) for (const entry of entries) held.read(committedEntry(entry));
+    for (const { entries } of messages) for (const entry of entries) held.read(decodeCommittedEntry(entry));
     const { decision } = held;
     if (decision === undefined) return this.#reportHeld();
     this.#heldEntry = undefined;
@@ -334,7 +334,7 @@ class CrashingEntryError extends Error {
 function positionsToBlame(state: AppliedState, entry: CommittedEntry, error: Error): readonly number[] {
   return error instanceof CrashingEntryError
     ? entry.commands.map((_, position) => position)
-    : failingRequests(state, entry);
+    : findFailingRequests(state, entry);
 }
 
 /** Splits the messages after `count` entries. */

@@ -15,7 +15,7 @@ const FAILING_MAX = 16;
  * @returns Their positions. All positions, if the entry can't be applied with fewer void requests.
  * @throws The entry fails even without any request, so no request is to blame.
  */
-export function failingRequests(state: AppliedState, entry: CommittedEntry): readonly number[] {
+export function findFailingRequests(state: AppliedState, entry: CommittedEntry): readonly number[] {
   const { length } = entry.commands;
   const allPositions = Array.from({ length }, (_, position) => position);
   const voided = new Set<number>();

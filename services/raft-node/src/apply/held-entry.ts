@@ -64,6 +64,6 @@ export class HeldEntry {
     const { memberId, attempt } = this.report;
     if (report.memberId === memberId && report.attempt === attempt)
       this.#decisionsBeforeReport ??= this.#reports.rounds;
-    this.#reports.take(report);
+    this.#reports.add(report);
   }
 }

@@ -1,7 +1,7 @@
 import { VirtualTime } from "@quorate/base";
 import { ThreadMeters } from "../meters/thread-meters";
 import { BackgroundPace } from "../disk/background-pace";
-import { KeyCounting } from "./key-counting";
+import { KeyCounter } from "./key-counting";
 
 const PAUSE_MS = 10;
 
@@ -27,7 +27,7 @@ function build(keys: number) {
     clock: time,
     scheduler: { post: (step) => void time.setTimer(PAUSE_MS, step) },
   });
-  const counting = new KeyCounting(options, { state: { stateMachine }, background, meters });
+  const counting = new KeyCounter(options, { state: { stateMachine }, background, meters });
   return { counting, stateMachine, time, meters };
 }
 
@@ -49,7 +49,7 @@ describe("KeyCounting", () => {
     stateMachine.left = 5;
     time.advance(PAUSE_MS);
     expect(stateMachine.left).toBe(5);
-    counting.goOn();
+    counting.scheduleStep();
     time.advance(PAUSE_MS);
     expect(stateMachine.left).toBe(0);
   });
@@ -58,7 +58,7 @@ describe("KeyCounting", () => {
     const { counting, stateMachine, time } = build(12);
     counting.pause();
     time.advance(PAUSE_MS);
-    counting.goOn();
+    counting.scheduleStep();
     time.advance(PAUSE_MS);
     expect(stateMachine.left).toBe(12);
     counting.resume();

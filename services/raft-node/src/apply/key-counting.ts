@@ -6,7 +6,7 @@ import type { BackgroundPace } from "../disk/background-pace";
  * Counts keys ahead of time, in small steps: all keys after a start, later the new ones. So a transaction that counts a
  * large range does not block other requests.
  */
-export class KeyCounting {
+export class KeyCounter {
   #isScheduled = false;
   #isPaused = false;
 
@@ -19,14 +19,14 @@ export class KeyCounting {
       readonly meters: Pick<ThreadMeters, "keysCounted">;
     },
   ) {
-    this.goOn();
+    this.scheduleStep();
   }
 
   /** Schedules a step if some keys are not counted yet. Must be called after changes of the store. */
-  goOn(): void {
+  scheduleStep(): void {
     if (this.#isScheduled || this.#isPaused || this.dependencies.state.stateMachine.isCounted) return;
     this.#isScheduled = true;
-    this.dependencies.background.afterRest(() => this.#step());
+    this.dependencies.background.scheduleStep(() => this.#step());
   }
 
   /** Called before a snapshot replaces the state. */
@@ -36,7 +36,7 @@ export class KeyCounting {
 
   resume(): void {
     this.#isPaused = false;
-    this.goOn();
+    this.scheduleStep();
   }
 
   #step(): void {
@@ -45,6 +45,6 @@ export class KeyCounting {
     const { state, meters } = this.dependencies;
     state.stateMachine.countAhead(this.options.stepWork);
     meters.keysCounted(state.stateMachine);
-    this.goOn();
+    this.scheduleStep();
   }
 }

@@ -3,7 +3,7 @@ import { keyText, type Usage, type UsageEntry } from "@quorate/inspection";
 import type { PartSize, PrefixSizes, Steps } from "@quorate/mvcc";
 import type { StateMachine } from "@quorate/state-machine";
 import type { Result } from "@quorate/wire";
-import { internalFailure, TOO_LATE } from "../messages/node-answers";
+import { internalFailure, TIMED_OUT_RESULT } from "../messages/node-answers";
 
 export interface UsageQuery {
   readonly prefix: Uint8Array;
@@ -14,7 +14,7 @@ export interface UsageQuery {
 
 interface RunningQuery extends UsageQuery {
   /** The scan in progress, and the state machine that it reads. It starts again if a snapshot has replaced that one. */
-  run?: { readonly on: unknown; readonly steps: Steps<PrefixSizes> };
+  run?: { readonly stateMachine: unknown; readonly steps: Steps<PrefixSizes> };
 }
 
 const QUERIES_MAX = 16;
@@ -49,7 +49,7 @@ export class UsageQueries {
     const query = this.#queries.shift();
     if (query === undefined) return;
     const { clock, failed } = this.dependencies;
-    if (clock.now() >= query.deadline) return query.respond(TOO_LATE);
+    if (clock.now() >= query.deadline) return query.respond(TIMED_OUT_RESULT);
     try {
       const usage = this.#advance(query, rowsMax);
       if (usage === undefined) this.#queries.push(query);
@@ -61,8 +61,8 @@ export class UsageQueries {
 
   #advance(query: RunningQuery, rowsMax: number): Usage | undefined {
     const { stateMachine } = this.dependencies.state;
-    if (query.run?.on !== stateMachine)
-      query.run = { on: stateMachine, steps: stateMachine.prefixSizes(query.prefix, query.from) };
+    if (query.run?.stateMachine !== stateMachine)
+      query.run = { stateMachine, steps: stateMachine.prefixSizes(query.prefix, query.from) };
     for (let rows = 0; rows < rowsMax;) {
       const step = query.run.steps.next();
       if (step.done === true) return toUsage(step.value, stateMachine.position.revision);

@@ -27,7 +27,7 @@ import { listMembers } from "../answers/results";
 import { LeaderLossDetector } from "./leader-loss-detector";
 import { CommitNotices } from "./commit-notices";
 import { EntryTraces } from "./entry-traces";
-import { HeartbeatSaver } from "./heartbeat-saver";
+import { HeartbeatThrottle } from "./heartbeat-saver";
 import { LeaderNotices, type LeaderNoticesDependencies } from "./leader-notices";
 import { PeerLink, type PeerLinkDependencies } from "./peer-link";
 import { RaftActor, type RaftActorDependencies } from "./raft-actor";
@@ -56,7 +56,7 @@ export interface ConsensusOptions {
 export interface ConsensusDependencies
   extends
     Pick<LeaderNoticesDependencies, "surroundings" | "leaderLostAfterMs">,
-    Pick<PeerLinkDependencies, "toldRemoved" | "integrity" | "rolledBack">,
+    Pick<PeerLinkDependencies, "onRemoved" | "integrity" | "rolledBack">,
     Pick<
       RaftActorDependencies,
       | "snapshots"
@@ -109,10 +109,10 @@ export class Consensus implements ActorRef<RaftMessage> {
   /** The Raft actor, for queries only. Messages must go through {@link tell}. */
   readonly loop: Pick<RaftActor, "view" | "lacks" | "readCounts" | "traceOf">;
   /** How many leaders this member has seen since its start. */
-  leaders = 0;
+  leaderChanges = 0;
   #lastLeader: string | undefined;
   readonly #commitNotices: CommitNotices;
-  readonly #heartbeats: HeartbeatSaver;
+  readonly #heartbeats: HeartbeatThrottle;
   readonly #leaderLoss: LeaderLossDetector;
   readonly #mailbox: Mailbox<RaftMessage>;
   readonly #ticker: Ticker;
@@ -127,11 +127,11 @@ export class Consensus implements ActorRef<RaftMessage> {
     this.#traces = tracer.enabled ? new EntryTraces(self.name, tracer) : undefined;
     this.peers = this.#linkPeers();
     const heartbeatMs = tickMs * raft.heartbeatTicks;
-    this.#heartbeats = new HeartbeatSaver(
+    this.#heartbeats = new HeartbeatThrottle(
       { memberId: raft.memberId, delayMs: HEARTBEAT_DELAY_MS, heartbeatMs },
       { clock, peers: this.peers },
     );
-    this.#heartbeats.configured(initialConfiguration(dependencies));
+    this.#heartbeats.setConfiguration(initialConfiguration(dependencies));
     this.#commitNotices = new CommitNotices(
       { delayMs: COMMIT_NOTICE_DELAY_MS },
       { clock, peers: this.#heartbeats },
@@ -181,7 +181,7 @@ export class Consensus implements ActorRef<RaftMessage> {
       logger.info("broker connection changed", { status });
       if (status !== "connected") return;
       this.#leaderLoss.reconnected();
-      this.leaderNotices.repeat();
+      this.leaderNotices.republish();
     });
   }
 
@@ -210,17 +210,17 @@ export class Consensus implements ActorRef<RaftMessage> {
   }
 
   /** Tells the links to other members of the applied membership. */
-  showMembership(membership: Membership): void {
-    this.leaderNotices.membership(listMembers(membership));
-    this.peers.removed(membership.removed);
-    this.peers.clusterVersion(membership.clusterVersion);
+  setMembership(membership: Membership): void {
+    this.leaderNotices.setMembership(listMembers(membership));
+    this.peers.setRemoved(membership.removed);
+    this.peers.setClusterVersion(membership.clusterVersion);
   }
 
   /**
    * Transfers the leadership before an orderly stop, so that nobody has to wait for an election timeout. Resolves when the transfer
    * has ended, with or without success, or after `withinMs`.
    */
-  handOver(withinMs: number): Promise<void> {
+  transferLeadership(withinMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.dependencies.clock.setTimer(withinMs, resolve);
       const settled = (): void => {
@@ -232,7 +232,7 @@ export class Consensus implements ActorRef<RaftMessage> {
   }
 
   #linkPeers(): PeerLink {
-    const { transport, subjects, logger, start, toldRemoved, integrity, outdated } = this.dependencies;
+    const { transport, subjects, logger, start, onRemoved: toldRemoved, integrity, outdated } = this.dependencies;
     const { raft, bootNonce, publishBytesMax, clusterVersionMax } = this.options;
     const { identity, incarnation } = start;
     const { memberId } = raft;
@@ -252,7 +252,7 @@ export class Consensus implements ActorRef<RaftMessage> {
         raft: this,
         logger,
         traces: this.#traces,
-        toldRemoved,
+        onRemoved: toldRemoved,
         rolledBack: this.dependencies.rolledBack,
         onMessages: (from, messages) => {
           this.#leaderLoss.onMessages(from, messages);
@@ -303,7 +303,7 @@ export class Consensus implements ActorRef<RaftMessage> {
   #leadershipChanged(leadership: LeadershipChange): void {
     const { role, term, leader, established } = leadership;
     const leaderAndTerm = leader === undefined ? this.#lastLeader : `${leader}@${term}`;
-    if (leaderAndTerm !== this.#lastLeader) this.leaders += 1;
+    if (leaderAndTerm !== this.#lastLeader) this.leaderChanges += 1;
     this.#lastLeader = leaderAndTerm;
     this.dependencies.logger.info("leadership", {
       role,
@@ -312,13 +312,13 @@ export class Consensus implements ActorRef<RaftMessage> {
       established,
     });
     this.#heartbeats.clear();
-    this.#leaderLoss.changed(leadership);
-    this.leaderNotices.changed(leadership);
+    this.#leaderLoss.leadershipChanged(leadership);
+    this.leaderNotices.leadershipChanged(leadership);
     this.dependencies.leaderChanged(leadership);
   }
 
   #membershipApplied(membership: Membership): void {
-    this.#heartbeats.configured(membership.configuration);
+    this.#heartbeats.setConfiguration(membership.configuration);
     const { incoming, outgoing, learners } = membership.configuration;
     const formatIds = (ids: readonly MemberId[]): string => ids.map(hexId).join(" ");
     this.dependencies.logger.info("membership", {
@@ -338,7 +338,7 @@ export function initialConfiguration({
   readonly membership: Membership;
   readonly start: LogStart;
 }): Configuration {
-  return membership.founded ? membership.configuration : start.configuration;
+  return membership.isBootstrapped ? membership.configuration : start.configuration;
 }
 
 function listInitialMembers({ configuration }: LogStart, members: readonly NodeMember[]): readonly ClusterMember[] {

@@ -1,17 +1,17 @@
 import type { LogIndex } from "@quorate/raft";
-import { DiskStall } from "./disk-stall";
+import { DiskStallDetector } from "./disk-stall";
 
 const index = (value: number): LogIndex => value as LogIndex;
 
-function ticks(stall: DiskStall, count: number): (LogIndex | undefined)[] {
+function ticks(stall: DiskStallDetector, count: number): (LogIndex | undefined)[] {
   return Array.from({ length: count }, () => stall.tick());
 }
 
 describe("DiskStall", () => {
   it("reports nothing while syncs are fast, however many", () => {
-    const stall = new DiskStall({ stallTicks: 3 });
+    const stall = new DiskStallDetector({ stallTicks: 3 });
     for (let id = 1; id < 10; id += 1) {
-      stall.writing(id, index(id));
+      stall.writeStarted(id, index(id));
       expect(ticks(stall, 2)).toEqual([undefined, undefined]);
       stall.synced(id);
     }
@@ -19,18 +19,18 @@ describe("DiskStall", () => {
   });
 
   it("reports the last index of the oldest write once it stalls, and again after the same time", () => {
-    const stall = new DiskStall({ stallTicks: 3 });
-    stall.writing(1, index(7));
+    const stall = new DiskStallDetector({ stallTicks: 3 });
+    stall.writeStarted(1, index(7));
     expect(ticks(stall, 1)).toEqual([undefined]);
-    stall.writing(2, index(9));
+    stall.writeStarted(2, index(9));
     expect(ticks(stall, 5)).toEqual([undefined, 7, undefined, undefined, 7]);
   });
 
   it("starts again with the next write when one is synced", () => {
-    const stall = new DiskStall({ stallTicks: 3 });
-    stall.writing(1, index(7));
+    const stall = new DiskStallDetector({ stallTicks: 3 });
+    stall.writeStarted(1, index(7));
     ticks(stall, 2);
-    stall.writing(2, index(9));
+    stall.writeStarted(2, index(9));
     stall.synced(1);
     expect(ticks(stall, 3)).toEqual([undefined, undefined, 9]);
     stall.synced(2);

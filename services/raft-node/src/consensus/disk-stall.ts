@@ -1,6 +1,6 @@
 import type { LogIndex } from "@quorate/raft";
 
-export interface DiskStallOptions {
+export interface DiskStallDetectorOptions {
   /** A sync that takes more ticks than this counts as stalled. */
   readonly stallTicks: number;
 }
@@ -8,7 +8,7 @@ export interface DiskStallOptions {
 interface Write {
   readonly id: number;
   readonly lastIndex: LogIndex;
-  readonly begun: number;
+  readonly startTick: number;
 }
 
 /**
@@ -18,21 +18,21 @@ interface Write {
  *
  * Time is counted in ticks, so that the same events always lead to the same decision.
  */
-export class DiskStall {
+export class DiskStallDetector {
   /** Writes of entries that are not known to be synced, oldest first. */
   readonly #writes: Write[] = [];
   #currentTick = 0;
   #reportedAt = -Infinity;
 
-  constructor(private readonly options: DiskStallOptions) {}
+  constructor(private readonly options: DiskStallDetectorOptions) {}
 
   /**
    * Records that a write has started.
    *
    * @param id Rises from write to write.
    */
-  writing(id: number, lastIndex: LogIndex): void {
-    this.#writes.push({ id, lastIndex, begun: this.#currentTick });
+  writeStarted(id: number, lastIndex: LogIndex): void {
+    this.#writes.push({ id, lastIndex, startTick: this.#currentTick });
   }
 
   /** Records that this write and all before it are synced. */
@@ -51,7 +51,7 @@ export class DiskStall {
     this.#currentTick += 1;
     const [oldest] = this.#writes;
     const { stallTicks } = this.options;
-    if (oldest === undefined || this.#currentTick - oldest.begun < stallTicks) return undefined;
+    if (oldest === undefined || this.#currentTick - oldest.startTick < stallTicks) return undefined;
     if (this.#currentTick - this.#reportedAt < stallTicks) return undefined;
     this.#reportedAt = this.#currentTick;
     return oldest.lastIndex;

@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import type { Envelope, LogIndex, MemberId, Message, Term } from "@quorate/raft";
-import { HeartbeatSaver } from "./heartbeat-saver";
+import { HeartbeatThrottle } from "./heartbeat-saver";
 
 const [A, B, C] = [0xan as MemberId, 0xbn as MemberId, 0xcn as MemberId];
 const TERM = 2 as Term;
@@ -9,14 +9,14 @@ const VOTERS = { incoming: [A, B, C], outgoing: [], learners: [] };
 class Leader {
   readonly time = new VirtualTime();
   readonly #sent: Envelope[] = [];
-  readonly saver = new HeartbeatSaver(
+  readonly saver = new HeartbeatThrottle(
     { memberId: A, delayMs: 10, heartbeatMs: 100 },
     { clock: this.time, peers: { send: (envelopes) => void this.#sent.push(...envelopes) } },
   );
   #round = 0;
 
   constructor() {
-    this.saver.configured(VOTERS);
+    this.saver.setConfiguration(VOTERS);
     // Both have had a heartbeat, and B answers first.
     expect(this.ask()).toEqual([B, C]);
     this.time.advance(1);
@@ -92,7 +92,7 @@ describe("HeartbeatSaver", () => {
 
   it("asks everybody in a joint configuration", () => {
     const leader = new Leader();
-    leader.saver.configured({ ...VOTERS, outgoing: [A, B] });
+    leader.saver.setConfiguration({ ...VOTERS, outgoing: [A, B] });
     expect(leader.ask()).toEqual([B, C]);
   });
 });

@@ -3,7 +3,7 @@ import { majorityOf } from "@quorate/quorum";
 import type { Configuration, Envelope, MemberId, Message } from "@quorate/raft";
 import { DelayedMessages, type PeerSender } from "./held-messages";
 
-export interface HeartbeatSaverOptions {
+export interface HeartbeatThrottleOptions {
   readonly memberId: MemberId;
   /** How long the quickest members may take to answer before the others are asked as well, in milliseconds. */
   readonly delayMs: number;
@@ -25,7 +25,7 @@ class PeerLatency {
     return Math.max(this.#averageMs ?? 0, this.waitingSince === undefined ? 0 : now - this.waitingSince);
   }
 
-  sent(now: Instant): void {
+  recordSent(now: Instant): void {
     this.sentAt = now;
     this.waitingSince ??= now;
   }
@@ -40,7 +40,7 @@ class PeerLatency {
 }
 
 /** Sends fewer heartbeats while linearizable reads are frequent. Each such read needs a round of heartbeats, but only a majority must answer it. So the round goes at once only to the quickest followers that make a majority with the leader. The other followers get it if those take long, or if they have had no heartbeat for a while. To Raft, a heartbeat that was delayed or dropped looks like a late or lost message. */
-export class HeartbeatSaver {
+export class HeartbeatThrottle {
   readonly #latencies = new Map<MemberId, PeerLatency>();
   readonly #delayed: DelayedMessages;
   /** The other voters. If this is empty, no heartbeat is delayed. */
@@ -49,20 +49,20 @@ export class HeartbeatSaver {
   #acksNeeded = 0;
 
   constructor(
-    private readonly options: HeartbeatSaverOptions,
+    private readonly options: HeartbeatThrottleOptions,
     private readonly dependencies: { readonly clock: Clock; readonly peers: PeerSender },
   ) {
     const { clock, peers } = dependencies;
     this.#delayed = new DelayedMessages(options.delayMs, clock, {
       send: (due) => {
-        for (const { to } of due) this.#latencyOf(to).sent(clock.now());
+        for (const { to } of due) this.#latencyOf(to).recordSent(clock.now());
         peers.send(due);
       },
     });
   }
 
   /** Sets the configuration. In a joint configuration, and if this member is not a voter, no heartbeat is delayed. */
-  configured({ incoming, outgoing }: Configuration): void {
+  setConfiguration({ incoming, outgoing }: Configuration): void {
     const { memberId } = this.options;
     const canThrottle = outgoing.length === 0 && incoming.includes(memberId);
     this.#otherVoters = canThrottle ? incoming.filter((id) => id !== memberId) : [];
@@ -87,7 +87,7 @@ export class HeartbeatSaver {
         return false;
       }
       this.#delayed.drop((delayed) => delayed.to === to);
-      latency.sent(now);
+      latency.recordSent(now);
       return true;
     });
     if (sent.length > 0) peers.send(sent);

@@ -22,7 +22,7 @@ export class DelayedMessages {
   delay(envelope: Envelope): void {
     const until = this.#delayed.get(envelope.to)?.until ?? this.clock.now() + this.delayMs;
     this.#delayed.set(envelope.to, { envelope, until });
-    this.#timer.setBy(until);
+    this.#timer.fireBy(until);
   }
 
   drop(isObsolete: (envelope: Envelope) => boolean): void {
@@ -34,7 +34,7 @@ export class DelayedMessages {
     if (this.#delayed.size === 0) return;
     const due: Envelope[] = [];
     for (const [to, { envelope, until }] of this.#delayed) {
-      if (until > time) this.#timer.setBy(until);
+      if (until > time) this.#timer.fireBy(until);
       else if (this.#delayed.delete(to)) due.push(envelope);
     }
     if (due.length > 0) this.peers.send(due);

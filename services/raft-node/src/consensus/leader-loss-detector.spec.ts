@@ -25,7 +25,7 @@ function start(memberId = B) {
       voters: () => [C, A, B],
     },
   );
-  probe.changed({ role: "follower", term: TERM, leader: A });
+  probe.leadershipChanged({ role: "follower", term: TERM, leader: A });
   const respond = (nobody: boolean): void => probes.shift()!.settled(nobody);
   return { time, told, probes, probe, respond, heartbeats };
 }
@@ -73,9 +73,9 @@ describe("LeaderLossDetector", () => {
     const { time, told, respond, probe } = start();
     time.advance(150);
     respond(true);
-    probe.changed({ role: "follower", term: TERM, leader: undefined });
+    probe.leadershipChanged({ role: "follower", term: TERM, leader: undefined });
     time.advance(10 + 80 + 80);
-    probe.changed({ role: "pre-candidate", term: TERM, leader: undefined });
+    probe.leadershipChanged({ role: "pre-candidate", term: TERM, leader: undefined });
     expect(told.slice(1)).toEqual(Array(3).fill({ kind: "campaign", term: TERM }));
     time.advance(10_000);
     expect(told).toHaveLength(6);
@@ -88,9 +88,9 @@ describe("LeaderLossDetector", () => {
     const { time, told, respond, probe } = start();
     time.advance(150);
     respond(true);
-    probe.changed({ role: "follower", term: TERM, leader: undefined });
+    probe.leadershipChanged({ role: "follower", term: TERM, leader: undefined });
     time.advance(10);
-    probe.changed({ role: "follower", term, leader });
+    probe.leadershipChanged({ role: "follower", term, leader });
     time.advance(140);
     expect(told).toHaveLength(2);
   });
@@ -99,7 +99,7 @@ describe("LeaderLossDetector", () => {
     const { time, told, respond, probe } = start(LEARNER);
     time.advance(150);
     respond(true);
-    probe.changed({ role: "follower", term: TERM, leader: undefined });
+    probe.leadershipChanged({ role: "follower", term: TERM, leader: undefined });
     time.advance(1000);
     expect(told).toEqual([{ kind: "leader-lost", leader: A, term: TERM }]);
   });
@@ -124,7 +124,7 @@ describe("LeaderLossDetector", () => {
     respond(true);
     expect(told).toEqual([]);
     time.advance(150);
-    probe.changed({ role: "follower", term: (TERM + 1) as Term, leader: C });
+    probe.leadershipChanged({ role: "follower", term: (TERM + 1) as Term, leader: C });
     respond(true);
     expect(told).toEqual([]);
   });
@@ -141,7 +141,7 @@ describe("LeaderLossDetector", () => {
 
   it.each(["leader", "pre-candidate"] as const)("asks nothing as a %s", (role) => {
     const { time, probe, probes } = start();
-    probe.changed({ role, term: TERM, leader: role === "leader" ? B : undefined });
+    probe.leadershipChanged({ role, term: TERM, leader: role === "leader" ? B : undefined });
     time.advance(1000);
     expect(probes).toEqual([]);
   });
@@ -159,13 +159,13 @@ describe("LeaderLossDetector", () => {
   it("campaigns soon after a start, one voter after another, until somebody leads", () => {
     const campaigns = (member: MemberId): readonly [MemberId, number][] => {
       const { time, told, probe } = start(member);
-      probe.changed({ role: "follower", term: TERM, leader: undefined });
+      probe.leadershipChanged({ role: "follower", term: TERM, leader: undefined });
       probe.started(TERM);
       const times: [MemberId, number][] = [];
       for (let ms = 50; ms <= 1000; ms += 50) {
         time.advance(50);
         for (const { kind } of told.splice(0)) if (kind === "campaign") times.push([member, ms]);
-        if (ms === 600) probe.changed({ role: "follower", term: (TERM + 1) as Term, leader: A });
+        if (ms === 600) probe.leadershipChanged({ role: "follower", term: (TERM + 1) as Term, leader: A });
       }
       return times;
     };

@@ -67,7 +67,7 @@ export class LeaderLossDetector {
     },
   ) {}
 
-  changed({ role, term, leader }: Pick<LeadershipChange, "role" | "term" | "leader">): void {
+  leadershipChanged({ role, term, leader }: Pick<LeadershipChange, "role" | "term" | "leader">): void {
     this.#checkTimer?.cancel();
     this.#currentLeader = role === "follower" && leader !== undefined ? { leader, term } : undefined;
     this.#lastHeartbeatAt = this.dependencies.clock.now();

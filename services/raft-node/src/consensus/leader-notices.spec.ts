@@ -41,7 +41,7 @@ describe("LeaderNotices", () => {
     const { notices, gateway, subjects, run } = build(3);
     notices.start();
     run();
-    notices.changed({ term: 4 as Term, leader: MEMBER });
+    notices.leadershipChanged({ term: 4 as Term, leader: MEMBER });
     expect(run()).toMatchObject([{ term: 4, leader: MEMBER }]);
     gateway.publish(subjects.leader, new Uint8Array(0));
     expect(run()).toMatchObject([{ term: 4, leader: MEMBER }]);

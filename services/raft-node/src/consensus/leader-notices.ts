@@ -1,4 +1,4 @@
-import type { Surroundings } from "@quorate/lifecycle";
+import type { PeerGossip } from "@quorate/lifecycle";
 import { isSameCluster, type Lineage } from "@quorate/lineage";
 import { tryDecode } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
@@ -7,7 +7,7 @@ import {
   decodeLeaderNotice,
   encodeLeaderNotice,
   type NodeMember,
-  type Room,
+  type StoreCapacity,
   type Subjects,
 } from "@quorate/wire";
 
@@ -24,7 +24,7 @@ export interface LeaderNoticesDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly leaderLostAfterMs: () => number;
-  readonly surroundings?: (() => Surroundings & { readonly lineage?: Lineage }) | undefined;
+  readonly surroundings?: (() => PeerGossip & { readonly lineage?: Lineage }) | undefined;
 }
 
 /**
@@ -38,7 +38,7 @@ export class LeaderNotices {
   #appliedMembers: readonly NodeMember[] | undefined;
   #leadership: { readonly term: Term; readonly leader: MemberId | undefined };
   #subscription: Subscription | undefined;
-  #freeSpace: (() => Room) | undefined;
+  #freeSpace: (() => StoreCapacity) | undefined;
   #isFullOfLeases = false;
 
   constructor(
@@ -56,7 +56,7 @@ export class LeaderNotices {
   }
 
   /** Sets the applied membership. From now on it alone decides who is a member. */
-  membership(members: readonly NodeMember[]): void {
+  setMembership(members: readonly NodeMember[]): void {
     this.#appliedMembers = members;
     const ids = new Set<bigint>(members.map(({ id }) => id));
     for (const id of this.#members.keys()) if (!ids.has(id)) this.#members.delete(id);
@@ -78,24 +78,24 @@ export class LeaderNotices {
     this.#subscription?.unsubscribe();
   }
 
-  changed(leadership: { readonly term: Term; readonly leader: MemberId | undefined }): void {
+  leadershipChanged(leadership: { readonly term: Term; readonly leader: MemberId | undefined }): void {
     this.#leadership = leadership;
     this.#publish(this.dependencies.subjects.leader);
   }
 
   /** Sets the source of the store's free space, which a leader's notices include. */
-  roomChanged(freeSpace: () => Room): void {
+  freeSpaceChanged(freeSpace: () => StoreCapacity): void {
     this.#freeSpace = freeSpace;
-    if (this.#leadership.leader === this.options.self.id) this.repeat();
+    if (this.#leadership.leader === this.options.self.id) this.republish();
   }
 
-  tellLeases(isFull: boolean): void {
+  setFullOfLeases(isFull: boolean): void {
     this.#isFullOfLeases = isFull;
-    if (this.#leadership.leader === this.options.self.id) this.repeat();
+    if (this.#leadership.leader === this.options.self.id) this.republish();
   }
 
   /** Called after a reconnection, because notices may have been lost meanwhile. */
-  repeat(): void {
+  republish(): void {
     this.#publish(this.dependencies.subjects.leader);
   }
 

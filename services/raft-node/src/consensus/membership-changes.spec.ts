@@ -1,5 +1,5 @@
 import type { LogIndex, MemberId, PeerStatus, Raft, Term } from "@quorate/raft";
-import { UNFOUNDED, type MembershipChange } from "@quorate/state-machine";
+import { EMPTY_MEMBERSHIP, type MembershipChange } from "@quorate/state-machine";
 import { decodeMembershipEntry } from "@quorate/wire";
 import { MembershipChanges, transferTarget } from "./membership-changes";
 import { Proposals } from "./proposals";
@@ -44,7 +44,7 @@ describe("transferTarget", () => {
 });
 
 describe("the leader of a cluster that owes a jump", () => {
-  const restored = { ...UNFOUNDED, founded: true, clusterVersion: 5 };
+  const restored = { ...EMPTY_MEMBERSHIP, isBootstrapped: true, clusterVersion: 5 };
 
   function leaderWith(jumpAbove: number, now: number) {
     const proposed: MembershipChange[] = [];

@@ -4,7 +4,7 @@ import {
   CLUSTER_VERSION_MIN,
   isOldVersion,
   isPublished,
-  owesJump,
+  hasPendingRevisionJump,
   revisionAfterFailover,
   type ClusterMember,
   type Membership,
@@ -19,8 +19,8 @@ import {
 } from "@quorate/wire";
 import type { Proposals } from "./proposals";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
-import { judgeReconfiguration } from "./reconfiguration-check";
-import { encodeResults, refusal } from "../messages/node-answers";
+import { checkReconfiguration } from "./reconfiguration-check";
+import { encodeResults, encodeRefusalResponse } from "../messages/node-answers";
 
 export interface MembershipChangesOptions {
   readonly clusterId: bigint;
@@ -82,7 +82,7 @@ export class MembershipChanges {
   }
 
   #dueChange(): MembershipChange | undefined {
-    const { founded, clusterVersion, jumpAbove } = this.#membership;
+    const { isBootstrapped: founded, clusterVersion, jumpAbove } = this.#membership;
     const { revision, wallClock } = this.dependencies;
     if (!founded) return { kind: "found", clusterId: this.options.clusterId, members: this.options.initialMembers };
     if (jumpAbove !== undefined)
@@ -96,7 +96,7 @@ export class MembershipChanges {
     this.#propose({ changeId: 0n, change: { kind: "raise-version", version } }, term, NO_REQUESTER);
   }
 
-  take(
+  handleRequest(
     { operation: order, skipHealthCheck }: MembershipChangeRequest,
     requester: Requester,
     view: LeadershipView,
@@ -104,7 +104,7 @@ export class MembershipChanges {
     if (order.kind === "move-leader") return this.#moveLeader(order.to, requester, view);
     // Other handlers answer requests about sites and the witness.
     if (order.kind === "site" || order.kind === "witness")
-      return requester.respond(refusal("malformed", view));
+      return requester.respond(encodeRefusalResponse("malformed", view));
     const { change } = order.request;
     // Only the leader itself proposes these. "refound", "recover" and "failover" are written into the log of a stopped member.
     if (
@@ -116,17 +116,17 @@ export class MembershipChanges {
       change.kind === "recover" ||
       change.kind === "failover"
     )
-      return requester.respond(refusal("malformed", view));
+      return requester.respond(encodeRefusalResponse("malformed", view));
     const status = this.dependencies.raft.status();
     if (status.role === "leader") {
-      if (isOldVersion(this.#membership.clusterVersion) || owesJump(this.#membership))
-        return requester.respond(refusal("configuration-pending", view));
+      if (isOldVersion(this.#membership.clusterVersion) || hasPendingRevisionJump(this.#membership))
+        return requester.respond(encodeRefusalResponse("configuration-pending", view));
       // A member that lags behind repeats this request. One more entry each time could keep it behind for ever.
       if (change.kind === "publish" && isPublished(change, this.#membership)) return requester.respond(SUCCESS_RESPONSE);
       const { members } = this.#membership;
       const started = members.filter(({ clientUrls }) => clientUrls.length > 0).map(({ id }) => id);
       const unnamed = members.filter(({ name }) => name === "").map(({ id }) => id);
-      const refusalReason = skipHealthCheck ? undefined : judgeReconfiguration(change, status, started, unnamed);
+      const refusalReason = skipHealthCheck ? undefined : checkReconfiguration(change, status, started, unnamed);
       if (refusalReason !== undefined) return requester.respond(encodeFailure(refusalReason));
     }
     this.#propose(order.request, status.term, requester);
@@ -139,7 +139,7 @@ export class MembershipChanges {
    * @param settled Called once, at the latest when Raft gives the transfer up.
    * @param synced The index that the target must have synced.
    */
-  handOver(settled: () => void, synced = 0 as LogIndex, preferred?: MemberId): void {
+  transferLeadership(settled: () => void, synced = 0 as LogIndex, preferred?: MemberId): void {
     const to = preferred ?? transferTarget(this.dependencies.raft.status(), synced);
     if (to === undefined) settled();
     else this.#transfer(to, settled);
@@ -156,9 +156,9 @@ export class MembershipChanges {
         case "done":
           return requester.respond(SUCCESS_RESPONSE);
         case "not-leader":
-          return requester.respond(refusal("not-leader", view));
+          return requester.respond(encodeRefusalResponse("not-leader", view));
         case "not-established":
-          return requester.respond(refusal("configuration-pending", view));
+          return requester.respond(encodeRefusalResponse("configuration-pending", view));
         case "not-a-voter":
           return requester.respond(encodeFailure("bad-transferee"));
         case "not-caught-up":

@@ -45,7 +45,7 @@ function build() {
         transport: network.connect(`node ${memberId}`),
         raft: { tell: (message) => heard.push(message) },
         logger: { ...SILENT_LOGGER, warn: (_text, facts) => void warnings.push(facts) },
-        toldRemoved: (by) => removedBy.push(by),
+        onRemoved: (by) => removedBy.push(by),
         rolledBack: (by) => rolledBackBy.push(by),
         outdated: (by, version) => outdatedBy.push([by, version]),
         onMessages: (from, messages) => void said.push([from, messages]),
@@ -119,7 +119,7 @@ describe("PeerLink", () => {
   it("tells a removed member of its removal when it looks for a leader, and keeps its messages from Raft", () => {
     const { time, a, b } = build();
     const last = { term: 1 as Term, index: 1 as LogIndex };
-    b.peer.removed([A]);
+    b.peer.setRemoved([A]);
     a.peer.send([{ to: B, message: { kind: "pre-vote", term: 3 as Term, last, committed: last } }]);
     time.advance(10);
     expect(b.heard).toEqual([]);
@@ -153,7 +153,7 @@ describe("PeerLink", () => {
 
   it("still accepts the other messages of a removed member", () => {
     const { time, a, b } = build();
-    b.peer.removed([A]);
+    b.peer.setRemoved([A]);
     a.peer.send([{ to: B, message: HEARTBEAT }]);
     time.advance(10);
     expect(b.heard).toHaveLength(1);

@@ -6,7 +6,7 @@ import type { Logger } from "@quorate/telemetry";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
 import {
   decodePeerEnvelope,
-  lendPeerEnvelope,
+  encodePeerEnvelopeBorrowed,
   type IntegrityMessage,
   type PeerEnvelope,
   type Subjects,
@@ -36,7 +36,7 @@ export interface PeerLinkDependencies {
   readonly logger: Logger;
   readonly traces?: EntryTraces | undefined;
   /** Called when the member `by` reports that it has applied the removal of this member. */
-  readonly toldRemoved: (by: MemberId) => void;
+  readonly onRemoved: (by: MemberId) => void;
   /** Called when the member `by` reports a cluster version that this member can't apply. */
   readonly outdated: (by: MemberId, clusterVersion: number) => void;
   /** Called when the member `by` knows a later start of this member, or a different start with the same number. So this member's disk was rolled back, and has lost the votes and entries of that start. */
@@ -104,12 +104,12 @@ export class PeerLink {
   }
 
   /** @param members Removed members. They never come back under these ids. */
-  removed(members: readonly MemberId[]): void {
+  setRemoved(members: readonly MemberId[]): void {
     this.#removed = new Set(members);
   }
 
   /** @param version The applied cluster version. */
-  clusterVersion(version: number): void {
+  setClusterVersion(version: number): void {
     this.#clusterVersion = version;
   }
 
@@ -185,7 +185,7 @@ export class PeerLink {
     receiverStatus?: ReceiverStatus,
   ): Uint8Array {
     const { clusterId, mark, memberId, incarnation, bootNonce, clusterVersionMax } = this.options;
-    return lendPeerEnvelope({
+    return encodePeerEnvelopeBorrowed({
       clusterId,
       mark,
       from: memberId,
@@ -217,7 +217,7 @@ export class PeerLink {
     if (envelope.unreadable === true)
       return this.#drop(inbound.subject, "its format is unknown: the sender may run a newer build");
     if (envelope.knownStart !== undefined) return this.#checkForRollback(envelope, envelope.knownStart);
-    if (envelope.receiverRemoved === true) return this.dependencies.toldRemoved(from);
+    if (envelope.receiverRemoved === true) return this.dependencies.onRemoved(from);
     // A removed member that missed its removal looks for a leader. It must not disturb the cluster, and gets the reason why
     // it finds none. Its other messages may still be useful, such as the last appends of a leader that removed itself.
     const seeksLeader = messages.length === 0 || messages.some(({ kind }) => LEADER_SEARCH_KINDS.includes(kind));

@@ -3,7 +3,7 @@ import type { TraceContext } from "@quorate/telemetry";
 import type { RequestSteps } from "../meters/request-span";
 import type { EntryResponse, PendingResponse } from "../messages/applier-messages";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
-import { refusal } from "../messages/node-answers";
+import { encodeRefusalResponse } from "../messages/node-answers";
 
 interface PendingProposal extends Requester {
   readonly term: Term;
@@ -130,7 +130,7 @@ export class Proposals {
 
 function supersede(pending: PendingProposal): void {
   pending.span?.end("superseded");
-  pending.respond(refusal("superseded", { term: 0 as Term, leader: undefined }));
+  pending.respond(encodeRefusalResponse("superseded", { term: 0 as Term, leader: undefined }));
 }
 
 /** Translates the reasons of the Raft core for the gateway. */
@@ -139,10 +139,10 @@ function encodeRefusal(reason: RefusalReason, view: LeadershipView): Uint8Array 
     case "transferring":
       // Another member is about to lead, and this one does not know whether it already does. So the gateway must ask the
       // others.
-      return refusal("not-leader", { term: view.term, leader: undefined });
+      return encodeRefusalResponse("not-leader", { term: view.term, leader: undefined });
     case "not-established":
-      return refusal("configuration-pending", view);
+      return encodeRefusalResponse("configuration-pending", view);
     default:
-      return refusal(reason, view);
+      return encodeRefusalResponse(reason, view);
   }
 }

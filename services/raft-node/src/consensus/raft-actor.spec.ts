@@ -9,12 +9,12 @@ import {
   type MemberId,
   type Term,
 } from "@quorate/raft";
-import { UNFOUNDED, type AppliedPosition } from "@quorate/state-machine";
+import { EMPTY_MEMBERSHIP, type AppliedPosition } from "@quorate/state-machine";
 import { MemoryAnchorDisk } from "../../../../libs/storage/testing/memory-anchor";
 import { MemoryLogDisk, MemoryLogStorage } from "../../../../libs/storage/testing/memory-log-storage";
 import { SlottedAnchor } from "@quorate/storage";
 import { decodeCommandBatch, encodeCommandBatch } from "@quorate/wire";
-import { AnchorKeeper } from "../log/anchor-keeper";
+import { AnchorWriter } from "../log/anchor-keeper";
 import { LogWriterActor } from "../log/log-writer-actor";
 import type { LogWriterReport } from "../messages/log-writer-messages";
 import { SpaceAlarm } from "../space/space-alarm";
@@ -48,7 +48,7 @@ class Bench {
       { compactionEntriesMax: 10, compactionPauseMs: 10 },
       {
         storage,
-        anchor: new AnchorKeeper(
+        anchor: new AnchorWriter(
           { lagMsMax: 100, lagEntriesMax: 1000, strict: false },
           { anchor: SlottedAnchor.open(new MemoryAnchorDisk()), storage, clock },
         ),
@@ -57,7 +57,7 @@ class Bench {
       },
     );
     const { hardState } = storage.start;
-    this.#logWriter.receive({ kind: "begin", incarnation: 1, hardState, promised: undefined });
+    this.#logWriter.receive({ kind: "begin", incarnation: 1, hardState, repairTarget: undefined });
     const condition = { storedBytes, alarms: [], isAuthEnabled: false, authVersion: 2 };
     const position = { index: 0, term: 0, revision: 1, compactRevision: -1, effectHash: 0 };
     this.#actor = new RaftActor(
@@ -95,7 +95,7 @@ class Bench {
         diskStalled: () => undefined,
         membershipApplied: () => undefined,
         position: position as AppliedPosition,
-        membership: UNFOUNDED,
+        membership: EMPTY_MEMBERSHIP,
         condition,
       },
     );

@@ -11,18 +11,18 @@ import type {
 } from "@quorate/raft";
 import type { AppliedPosition, ClusterMember, Membership, StoreCondition } from "@quorate/state-machine";
 import type { TraceContext } from "@quorate/telemetry";
-import { DiskStall } from "./disk-stall";
+import { DiskStallDetector } from "./disk-stall";
 import type { EntryTraces } from "./entry-traces";
 import { MembershipChanges } from "./membership-changes";
 import { Proposals } from "./proposals";
 import type { LeadershipView, LeadershipChange, RaftMessage, NodeView } from "../messages/raft-messages";
-import { type ReadCounts, Reads } from "./reads";
+import { type ReadCounts, PendingReads } from "./reads";
 import type { LeaseKeeper } from "../leases/lease-keeper";
 import type { LogWriterMessage } from "../messages/log-writer-messages";
 import type { SpaceAlarm } from "../space/space-alarm";
 import type { ProposedEntry } from "../space/quota-margin";
 import type { EntryResponse, ApplierMessage, ApplierReport } from "../messages/applier-messages";
-import { refusal } from "../messages/node-answers";
+import { encodeRefusalResponse } from "../messages/node-answers";
 
 type SnapshotInstalledReport = Extract<ApplierReport, { kind: "snapshot-installed" }>;
 
@@ -80,9 +80,9 @@ export interface RaftActorDependencies {
  */
 export class RaftActor implements Actor<RaftMessage> {
   readonly #proposals = new Proposals();
-  readonly #reads: Reads;
+  readonly #reads: PendingReads;
   readonly #membershipChanges: MembershipChanges;
-  readonly #diskStall: DiskStall;
+  readonly #diskStall: DiskStallDetector;
   /** The configuration to use until the state has one. */
   readonly #bootstrapConfiguration: Configuration;
   #position: AppliedPosition;
@@ -99,7 +99,7 @@ export class RaftActor implements Actor<RaftMessage> {
     private readonly options: RaftActorOptions,
     private readonly dependencies: RaftActorDependencies,
   ) {
-    this.#reads = new Reads(dependencies);
+    this.#reads = new PendingReads(dependencies);
     const { raft, membership, wallClock } = dependencies;
     this.#membershipChanges = new MembershipChanges(options, {
       raft,
@@ -108,7 +108,7 @@ export class RaftActor implements Actor<RaftMessage> {
       revision: () => this.#position.revision,
       proposals: this.#proposals,
     });
-    this.#diskStall = new DiskStall({ stallTicks: options.diskStallTicks });
+    this.#diskStall = new DiskStallDetector({ stallTicks: options.diskStallTicks });
     this.#bootstrapConfiguration = raft.status().configuration;
     this.#position = dependencies.position;
     this.#condition = dependencies.condition;
@@ -125,7 +125,7 @@ export class RaftActor implements Actor<RaftMessage> {
   }
 
   lacks(entry: EntryId): boolean {
-    return this.dependencies.raft.lacks(entry);
+    return this.dependencies.raft.lacksEntry(entry);
   }
 
   view(): NodeView {
@@ -179,11 +179,11 @@ export class RaftActor implements Actor<RaftMessage> {
       case "confirm":
         return this.#confirmLeadership(message.term, message.settled);
       case "membership":
-        return this.#membershipChanges.take(message.request, message.requester, this.#leadership);
+        return this.#membershipChanges.handleRequest(message.request, message.requester, this.#leadership);
       case "raise-cluster-version":
         return this.#membershipChanges.raiseClusterVersion(message.version);
       case "hand-over":
-        return this.#membershipChanges.handOver(message.settled, undefined, message.to);
+        return this.#membershipChanges.transferLeadership(message.settled, undefined, message.to);
       case "apply-held":
         return raft.step({
           kind: "apply-paused",
@@ -214,7 +214,7 @@ export class RaftActor implements Actor<RaftMessage> {
     const stuckAt = this.#diskStall.tick();
     if (stuckAt === undefined) return;
     this.dependencies.diskStalled(stuckAt);
-    this.#membershipChanges.handOver(() => undefined, stuckAt);
+    this.#membershipChanges.transferLeadership(() => undefined, stuckAt);
   }
 
   #receivePeer({ from, incarnation, messages }: Extract<RaftMessage, { kind: "peer" }>): void {
@@ -225,7 +225,7 @@ export class RaftActor implements Actor<RaftMessage> {
   #snapshotOpened(message: Extract<RaftMessage, { kind: "snapshot-opened" }>): void {
     const { to, transfer, position, membership } = message;
     const { index, term } = position;
-    const configuration = membership.founded ? membership.configuration : this.#bootstrapConfiguration;
+    const configuration = membership.isBootstrapped ? membership.configuration : this.#bootstrapConfiguration;
     const at = { index: index as LogIndex, term: term as Term, configuration };
     this.dependencies.raft.step({ kind: "snapshot-opened", to, transfer, at });
   }
@@ -242,7 +242,7 @@ export class RaftActor implements Actor<RaftMessage> {
 
   #appliedUpTo(index: LogIndex, membership: Membership | undefined): void {
     const { raft } = this.dependencies;
-    if (membership === undefined || !membership.founded) return raft.step({ kind: "applied", index });
+    if (membership === undefined || !membership.isBootstrapped) return raft.step({ kind: "applied", index });
     raft.step({ kind: "applied", index, configuration: membership.configuration });
     this.#membershipApplied(membership);
   }
@@ -262,7 +262,7 @@ export class RaftActor implements Actor<RaftMessage> {
   }
 
   #membershipApplied(membership: Membership): void {
-    if (!membership.founded) return;
+    if (!membership.isBootstrapped) return;
     this.#membershipChanges.applied(membership);
     this.dependencies.membershipApplied(membership);
   }
@@ -271,7 +271,7 @@ export class RaftActor implements Actor<RaftMessage> {
     const { requester, expectedTerm, data, passesBacklog } = message;
     if (passesBacklog !== true && this.#lastIndexSentToApplier - this.#position.index > this.options.applyBacklogMax) {
       requester.span?.end("overloaded");
-      return requester.respond(refusal("overloaded", this.#leadership));
+      return requester.respond(encodeRefusalResponse("overloaded", this.#leadership));
     }
     const alarm = this.dependencies.quota.entryBefore(data, expectedTerm);
     if (alarm !== undefined) this.#submitProposal(expectedTerm, alarm);
@@ -329,7 +329,7 @@ export class RaftActor implements Actor<RaftMessage> {
         if (last !== undefined) {
           this.#proposals.syncBegins(id, last.index);
           traces?.syncBegins(id, last.index);
-          this.#diskStall.writing(id, last.index);
+          this.#diskStall.writeStarted(id, last.index);
         }
         return logWriter.tell({ kind: "write", id, write: { restart, truncateFrom, entries, hardState } });
       }

@@ -1,7 +1,7 @@
 import { VirtualTime } from "@quorate/base";
 import type { LogIndex, Term } from "@quorate/raft";
 import type { ApplierMessage } from "../messages/applier-messages";
-import { Reads } from "./reads";
+import { PendingReads } from "./reads";
 
 const TERM = 3 as Term;
 const VIEW = { term: TERM, leader: undefined };
@@ -12,7 +12,7 @@ function build() {
   const applier = {
     tell: (message: ApplierMessage) => void (message.kind === "read" && asked.push(message)),
   };
-  const reads = new Reads({ applier, clock: new VirtualTime() });
+  const reads = new PendingReads({ applier, clock: new VirtualTime() });
   const requester = { respond: (response: Uint8Array) => void responses.push(response[0]!), span: undefined };
   return {
     ...{ reads, responses },

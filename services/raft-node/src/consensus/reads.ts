@@ -2,7 +2,7 @@ import type { ActorRef, Clock } from "@quorate/base";
 import type { LogIndex, Term } from "@quorate/raft";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
 import type { ApplierMessage } from "../messages/applier-messages";
-import { refusal } from "../messages/node-answers";
+import { encodeRefusalResponse } from "../messages/node-answers";
 
 /** A read that waits for its read index. */
 interface UnconfirmedRead extends Requester {
@@ -22,7 +22,7 @@ interface DispatchedRead extends Requester {
 interface EarlyRead {
   readonly id: number;
   /** The id of the early request to the applier. It differs from `id`, under which the read may be sent again. Two threads may answer the early request, and the second response must not be taken for that of the repeated read. */
-  readonly question: number;
+  readonly earlyRequestId: number;
   /** The early response, and the applied index of the state from which it was read. */
   response: { readonly bytes: Uint8Array; readonly index: number } | undefined;
 }
@@ -42,7 +42,7 @@ const SLOW_MS = 500;
  * Read requests that wait for their response. A linearizable read needs a read index from Raft, and then a response from a state that has
  * applied that index. If only one read waits, the applier answers it while Raft is still confirming the index, so the two waits overlap.
  */
-export class Reads {
+export class PendingReads {
   readonly counts: ReadCounts = { slow: 0, failed: 0 };
   readonly #unconfirmed = new Map<number, UnconfirmedRead>();
   readonly #dispatched = new Map<number, DispatchedRead>();
@@ -82,7 +82,7 @@ export class Reads {
   respondEarly(id: number, raftTerm: Term): void {
     const { request } = this.#unconfirmed.get(id)!;
     const earlyRequestId = this.#takeId();
-    this.#early = { id, question: earlyRequestId, response: undefined };
+    this.#early = { id, earlyRequestId, response: undefined };
     this.dependencies.applier.tell({
       kind: "read",
       id: earlyRequestId,
@@ -134,7 +134,7 @@ export class Reads {
       if (this.#early?.id === id) this.#early = undefined;
       if (reason === "not-confirmed") this.counts.failed += 1;
       waiting.span?.end(reason);
-      waiting.respond(refusal(reason, view));
+      waiting.respond(encodeRefusalResponse(reason, view));
     }
   }
 
@@ -154,7 +154,7 @@ export class Reads {
 
   /** @param index The last entry that the state of this response includes. */
   responded(id: number, bytes: Uint8Array, index: number): void {
-    if (this.#early?.question === id) {
+    if (this.#early?.earlyRequestId === id) {
       this.#early.response = { bytes, index };
       return this.#settleEarly(this.#early);
     }

@@ -1,6 +1,6 @@
 import type { LogIndex, MemberId, PeerStatus, RaftStatus, Term } from "@quorate/raft";
 import type { ClusterMember, MembershipChange } from "@quorate/state-machine";
-import { judgeReconfiguration } from "./reconfiguration-check";
+import { checkReconfiguration } from "./reconfiguration-check";
 
 const id = (number: number): MemberId => BigInt(number) as MemberId;
 const member = (number: number): ClusterMember => ({
@@ -120,7 +120,7 @@ describe("the strict reconfiguration check", () => {
     ],
     ["leaves mistakes to whoever applies them", promote(7), leader(3, { down: [2, 3] }), undefined],
   ])("%s", (_, change, status, expected) => {
-    expect(judgeReconfiguration(change, status)).toBe(expected);
+    expect(checkReconfiguration(change, status)).toBe(expected);
   });
 
   it.each([
@@ -131,11 +131,11 @@ describe("the strict reconfiguration check", () => {
   ])(
     "keeps the leader until a needed new member has the log: n%i leaves, match %i, new %j",
     (leaving, match, unnamed, expected) => {
-      expect(judgeReconfiguration(remove(leaving), leader(3, { match }), [], unnamed.map(id))).toBe(expected);
+      expect(checkReconfiguration(remove(leaving), leader(3, { match }), [], unnamed.map(id))).toBe(expected);
     },
   );
 
   it("counts a member as started that was down already when the leader was elected", () => {
-    expect(judgeReconfiguration(addVoter, leader(3, { silent: [3] }), [id(3)])).toBe("unhealthy-cluster");
+    expect(checkReconfiguration(addVoter, leader(3, { silent: [3] }), [id(3)])).toBe("unhealthy-cluster");
   });
 });

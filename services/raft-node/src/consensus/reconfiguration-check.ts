@@ -5,7 +5,7 @@ import {
   type MemberId,
   type PeerStatus,
   type RaftStatus,
-  ADDING,
+  ADD_CHANGE_BY_ROLE,
 } from "@quorate/raft";
 import type { MembershipChange } from "@quorate/state-machine";
 import type { LeaderRefusal } from "@quorate/wire";
@@ -24,7 +24,7 @@ const LEARNER_READY_FRACTION = 0.9;
  * @param unnamed The added members that haven't published their names. They may not know yet that they are members.
  * @returns The reason to refuse the change, or `undefined`.
  */
-export function judgeReconfiguration(
+export function checkReconfiguration(
   change: MembershipChange,
   status: RaftStatus,
   started: readonly MemberId[] = [],
@@ -70,7 +70,7 @@ function isHealthy(peer: PeerStatus | undefined): boolean {
 function toConfigurationChange(change: MembershipChange): ConfigurationChange | undefined {
   switch (change.kind) {
     case "add":
-      return { kind: ADDING[change.role], member: change.member.id };
+      return { kind: ADD_CHANGE_BY_ROLE[change.role], member: change.member.id };
     case "promote":
     case "remove":
       return { kind: change.kind, member: change.id };

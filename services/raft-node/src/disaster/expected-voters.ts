@@ -1,7 +1,7 @@
 /** A recovery leaves a cluster of one voter, and that cluster would call itself healthy. So `quorate recover` records how many voters there were, and the recovered member reports the missing ones until they are back, or the operator has lowered the number. */
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { everyBeat, hasErrorCode, type Clock, type Timer } from "@quorate/base";
+import { setAlignedInterval, hasErrorCode, type Clock, type Timer } from "@quorate/base";
 import { ID, parseStoredJson, tryReadJsonFile, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 
@@ -43,11 +43,11 @@ export class ExpectedVoters implements Disposable {
   ) {
     this.#expected = readExpectedVoters(options.directory, options.clusterId);
     if (this.#expected !== undefined)
-      this.#timer = everyBeat(dependencies.clock, CHECK_MS, () => void this.#check());
+      this.#timer = setAlignedInterval(dependencies.clock, CHECK_MS, () => void this.#check());
   }
 
   /** The number of voters that the cluster should have, while it has fewer. */
-  get lacking(): number | undefined {
+  get unmetVoterCount(): number | undefined {
     const expected = this.#expected;
     return expected !== undefined && (this.dependencies.voters() ?? 1) < expected ? expected : undefined;
   }
@@ -65,7 +65,7 @@ export class ExpectedVoters implements Disposable {
       // The file belongs to a later recovery.
       if (stored.clusterIds[0] !== this.options.clusterId) return;
       this.#expected = stored.voters;
-      if (this.lacking !== undefined) return;
+      if (this.unmetVoterCount !== undefined) return;
       await rm(path);
       this.#end();
     } catch (error) {

@@ -68,8 +68,8 @@ describe("their file", () => {
     };
     const ask = async (cluster: string, ...told: object[]) => {
       await using file = new SourcesFile({ directory, cluster }, undefined, new VirtualTime());
-      for (const remember of told) file.targetsAfter(JSON.stringify({ remember }));
-      return file.targetsAfter("{}");
+      for (const remember of told) file.recordAndListTargets(JSON.stringify({ remember }));
+      return file.recordAndListTargets("{}");
     };
     await run("prod", report("a", 8));
     expect(await ask("prod")).toEqual([{ agent: "a", target: "/backups/a", fulls: [] }]);

@@ -8,11 +8,11 @@
  */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { KNOWN_TARGET, parseMemoryQuery, S3_FILES, type KnownTarget, type S3Files } from "@quorate/backup";
+import { KNOWN_TARGET, parseBackupMemoryQuery, S3_FILES, type KnownTarget, type S3Files } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/files";
 import { SOURCES_FILE } from "@quorate/member-folder";
-import { parseStoredJson, readJsonFile, storedJson } from "@quorate/storage";
+import { parseStoredJson, readJsonFile, formatStoredJson } from "@quorate/storage";
 import * as z from "zod";
 
 export const SOURCES_FORMAT = 1;
@@ -148,10 +148,10 @@ export class SourcesFile implements AsyncDisposable {
   /**
    * Records the target that the query names, if any, and returns all targets that have had backups.
    *
-   * @param query A `MemoryQuery` in JSON.
+   * @param query A `BackupMemoryQuery` in JSON.
    */
-  targetsAfter(query: string): KnownTarget[] {
-    const { remember } = parseMemoryQuery(query);
+  recordAndListTargets(query: string): KnownTarget[] {
+    const { remember } = parseBackupMemoryQuery(query);
     if (remember !== undefined) {
       const others = (this.#sources.seen ?? []).filter(
         ({ target, agent, host }) =>
@@ -184,7 +184,7 @@ export class SourcesFile implements AsyncDisposable {
     this.#savedAt = now;
     this.#saving = replaceFileAsync(
       join(this.options.directory, SOURCES_FILE),
-      storedJson(SOURCES_JSON, sources),
+      formatStoredJson(SOURCES_JSON, sources),
     ).then(
       () => {
         this.#saved = sources;

@@ -59,7 +59,7 @@ export class AppliedState {
    * @throws {UnsupportedVersionError}
    */
   stateMachineOn(store: KeyValueStore<StateColumn>): StateMachine {
-    return new StateMachine(this.options, { view: store, sawKey: this.queues.sawKey });
+    return new StateMachine(this.options, { view: store, onKey: this.queues.sawKey });
   }
 
   /** Replaces the state by the sealed snapshot. Until `installed` is called nothing may be read or applied. */

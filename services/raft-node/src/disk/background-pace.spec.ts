@@ -8,10 +8,10 @@ function stepsBeside(everyMs: number, requests = 1): number {
   let steps = 0;
   const step = (): void => {
     steps += 1;
-    time.setTimer(1, () => pace.afterRest(step));
+    time.setTimer(1, () => pace.scheduleStep(step));
   };
   const request = (): void => {
-    pace.requested(requests);
+    pace.recordRequests(requests);
     time.setTimer(everyMs, request);
   };
   time.setTimer(everyMs === Infinity ? everyMs : 0, request);
@@ -36,9 +36,9 @@ describe("BackgroundPace", () => {
     const time = new VirtualTime();
     const pace = new BackgroundPace({ stepPauseMs: 4 }, { clock: time, scheduler: time });
     const step = jest.fn();
-    pace.afterRest(step).cancel();
-    pace.requested();
-    pace.afterRest(step).cancel();
+    pace.scheduleStep(step).cancel();
+    pace.recordRequests();
+    pace.scheduleStep(step).cancel();
     time.advance(100);
     expect(step).not.toHaveBeenCalled();
   });
@@ -53,7 +53,7 @@ it.each([
     { stepPauseMs: 4 },
     { clock: time, scheduler: time, isMemoryFull: () => isFull },
   );
-  expect(rests.map(() => pace.takeBulkRestMs())).toEqual(rests);
+  expect(rests.map(() => pace.reserveBulkPauseMs())).toEqual(rests);
   time.advance(1000);
-  expect([pace.takeBulkRestMs(), pace.restMs]).toEqual([rests[0], 0]);
+  expect([pace.reserveBulkPauseMs(), pace.pauseMs]).toEqual([rests[0], 0]);
 });

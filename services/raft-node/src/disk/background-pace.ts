@@ -27,26 +27,26 @@ export class BackgroundPace {
   ) {}
 
   /** Called for the writes and reads that reach the applier. */
-  requested(count = 1): void {
+  recordRequests(count = 1): void {
     const now = this.dependencies.clock.now();
     this.#busyUntil = Math.min(Math.max(this.#busyUntil, now) + count * BUSY_MS, now + BUSY_MS_MAX);
   }
 
-  get restMs(): number {
+  get pauseMs(): number {
     return this.dependencies.clock.now() < this.#busyUntil ? this.options.stepPauseMs : 0;
   }
 
   /** Returns the pause before the next step of a job that reads the whole state. While memory is full, all such jobs share one schedule, and each call reserves its next free slot. */
-  takeBulkRestMs(): number {
+  reserveBulkPauseMs(): number {
     const { clock, isMemoryFull } = this.dependencies;
-    if (isMemoryFull?.() !== true) return this.restMs;
+    if (isMemoryFull?.() !== true) return this.pauseMs;
     const now = clock.now();
     this.#lastSharedStepAt = Math.max(this.#lastSharedStepAt, now) + SHARED_STEP_MS;
     return this.#lastSharedStepAt - now;
   }
 
   /** Runs the next step of a job after a pause, in an event loop turn of its own. */
-  afterRest(step: () => void, pauseMs = this.restMs): Timer {
+  scheduleStep(step: () => void, pauseMs = this.pauseMs): Timer {
     if (pauseMs > 0) return this.dependencies.clock.setTimer(pauseMs, step);
     // A timer would take at least a millisecond, as long as the step itself.
     let isCancelled = false;

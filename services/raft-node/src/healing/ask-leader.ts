@@ -3,9 +3,9 @@ import {
   findLeader,
   noLeaderText,
   type QueryResponses,
-  type Notice,
-  type Question,
-  type Verdict,
+  type PeerLeaderNotice,
+  type HostQuery,
+  type AdmissionVerdict,
 } from "@quorate/lifecycle";
 import type { ClusterIdentity } from "@quorate/lineage";
 import { tryDecode } from "@quorate/protocol";
@@ -38,7 +38,7 @@ export async function awaitVerdict(
   request: HealRequest,
   dependencies: PeerAccess & { readonly logger: Logger },
   withinMs = Infinity,
-): Promise<Verdict> {
+): Promise<AdmissionVerdict> {
   const { clock, logger } = dependencies;
   const deadline = clock.now() + withinMs;
   let lastLogged = { why: "", at: -Infinity };
@@ -54,17 +54,17 @@ export async function awaitVerdict(
 }
 
 /** Finds the leader and sends it the request once. If no leader responds, the verdict is "wait". */
-export async function queryLeader(request: HealRequest, access: PeerAccess): Promise<Verdict> {
+export async function queryLeader(request: HealRequest, access: PeerAccess): Promise<AdmissionVerdict> {
   const leader = findLeader(await collectNotices(access), access.clusterIdentity);
   if (leader.kind !== "leader") return { kind: "wait", why: noLeaderText(leader) };
   return queryKnownLeader(leader.notice, request, access);
 }
 
 export async function queryKnownLeader(
-  leader: Notice,
+  leader: PeerLeaderNotice,
   request: HealRequest,
   access: PeerAccess,
-): Promise<Verdict> {
+): Promise<AdmissionVerdict> {
   const response = await sendHealMessage(leader.sender, request, RESPONSE_TIMEOUT_MS, access);
   if (response !== undefined && (response.kind === "granted" || "why" in response)) return response;
   return { kind: "wait", why: `the leader ${leader.name} does not answer. Its build may be too old to heal` };
@@ -72,9 +72,9 @@ export async function queryKnownLeader(
 
 /** Asks members whether a raft-node has run before. */
 export async function queryRunHistory(
-  { self, peerIds: asked, clusterIdentity }: Extract<Question, { about: "past" }>,
+  { self, peerIds: asked, clusterIdentity }: Extract<HostQuery, { about: "past" }>,
   access: PeerAccess,
-): Promise<QueryResponses["past"]> {
+): Promise<QueryResponses["runHistory"]> {
   const responses = await Promise.all(
     asked.map((member) =>
       sendHealMessage(member, { kind: "survey", history: clusterIdentity, about: [] }, RESPONSE_TIMEOUT_MS, access),
@@ -90,7 +90,7 @@ export async function queryRunHistory(
 export function runHistoryFromReports(
   self: bigint,
   reports: readonly Pick<SurveyReport, "hasRun" | "founders">[],
-): QueryResponses["past"] {
+): QueryResponses["runHistory"] {
   const hasRunByReport = reports.map(({ hasRun }) => hasRun[hexId(self)]);
   if (hasRunByReport.includes(true)) return "has-run";
   if (reports.some(({ founders: initialMembers }) => initialMembers?.includes(self))) return "has-founded";
@@ -112,8 +112,8 @@ export function sendHealMessage(
 }
 
 /** Returns the leader notices of the members on these brokers. It waits for all of them, because the quickest one may have lost its leader. */
-export async function collectNotices({ transport, subjects, clock }: PeerAccess): Promise<Notice[]> {
-  const notices = new Map<string, Notice>();
+export async function collectNotices({ transport, subjects, clock }: PeerAccess): Promise<PeerLeaderNotice[]> {
+  const notices = new Map<string, PeerLeaderNotice>();
   const onNotice = ({ payload }: { readonly payload: Uint8Array }): void => {
     const notice = payload.length === 0 ? undefined : tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined) return;

@@ -1,9 +1,9 @@
 import { parseHexId, decodeUtf8, utf8 } from "@quorate/base";
-import type { Verdict, RequestedRole } from "@quorate/lifecycle";
+import type { AdmissionVerdict, RequestedRole } from "@quorate/lifecycle";
 import type { ClusterIdentity, LogEnd } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import { jsonWithIds } from "@quorate/storage";
-import type { Introduction } from "../sites/placements";
+import type { PlacementAnnouncement } from "../sites/placements";
 
 /** Healing requests are JSON on the receiver's `Subjects.founding`. Only raft-nodes may publish there, so only a process that could be a peer can send one. Builds without healing don't answer. */
 
@@ -68,7 +68,7 @@ export interface SurveyReport extends ClusterScoped {
   readonly founders?: readonly bigint[] | undefined;
 }
 
-export type HealMessage = HealRequest | Verdict | Survey | SurveyReport | (Introduction & ClusterScoped);
+export type HealMessage = HealRequest | AdmissionVerdict | Survey | SurveyReport | (PlacementAnnouncement & ClusterScoped);
 
 const ID_FIELDS = ["id", "clusterId", "formerId"];
 const ID_LIST_FIELDS = ["about", "answering", "founders"];

@@ -1,12 +1,12 @@
 import type { AdmissionRefusal } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
-import { changeMembership, UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
+import { changeMembership, EMPTY_MEMBERSHIP, type Membership, type MembershipChange } from "@quorate/state-machine";
 import type { Applicant } from "./heal-messages";
-import { judgeRequest, nextStep, type MemberHealth, type Situation, type Step } from "./heal-rules";
+import { evaluateHealRequest, nextHealStep, type MemberHealth, type HealInput, type HealStep } from "./heal-rules";
 
 const NOW = 1_000_000_000;
 const HOUR_MS = 3_600_000;
-const LIMITS = { lostAfterMs: 3000, stableAfterMs: 5000, spareAfterMs: 60_000, perHourMax: 2 };
+const LIMITS = { lostAfterMs: 3000, stableAfterMs: 5000, spareAfterMs: 60_000, replacementsPerHourMax: 2 };
 const WELL: MemberHealth = { isHealthy: true, unresponsiveMs: undefined, stableMs: 5000 };
 const ILL = { isHealthy: false, stableMs: 0 };
 const silent = (silentMs: number): Partial<MemberHealth> => ({ ...ILL, unresponsiveMs: silentMs });
@@ -22,7 +22,7 @@ const memberOf = (id: number, name = `m${id}`) => ({
 
 function applied(
   membership: Membership,
-  ...changes: readonly (MembershipChange | ReturnType<typeof nextStep | typeof judgeRequest>)[]
+  ...changes: readonly (MembershipChange | ReturnType<typeof nextHealStep | typeof evaluateHealRequest>)[]
 ): Membership {
   return changes.reduce((before, given) => {
     const change = given?.kind === "step" ? given.change : (given as MembershipChange);
@@ -33,7 +33,7 @@ function applied(
 }
 
 const founded = (...ids: number[]): Membership =>
-  applied(UNFOUNDED, { kind: "found", clusterId: 7n, members: ids.map((id) => memberOf(id)) });
+  applied(EMPTY_MEMBERSHIP, { kind: "found", clusterId: 7n, members: ids.map((id) => memberOf(id)) });
 const RAISE = { kind: "raise-version", version: 9 } as const;
 const LEAVE_JOINT = { kind: "leave-joint" } as const;
 const three = applied(founded(1, 2, 3), RAISE);
@@ -41,8 +41,8 @@ const three = applied(founded(1, 2, 3), RAISE);
 function seen(
   membership: Membership,
   health: Record<number, Partial<MemberHealth>> = {},
-  more: Partial<Situation> = {},
-): Situation {
+  more: Partial<HealInput> = {},
+): HealInput {
   return {
     membership,
     copy: { lineage: { clusterId: membership.clusterId, ancestors: [] }, last: { term: 3, index: 20 } },
@@ -55,17 +55,17 @@ function seen(
 }
 
 function asks(
-  situation: Situation,
+  situation: HealInput,
   applicant: Partial<Applicant> = {},
   isTrial = false,
-): ReturnType<typeof judgeRequest> {
+): ReturnType<typeof evaluateHealRequest> {
   const whole = {
     ...memberOf(13, applicant.name ?? "m3"),
     wish: "return",
     clusterVersionMax: 9,
     ...applicant,
   } as const;
-  return judgeRequest({ kind: "admit", applicant: whole, isTrial }, situation);
+  return evaluateHealRequest({ kind: "admit", applicant: whole, isTrial }, situation);
 }
 
 const verdict = (kind: "wait" | "refused", why: string) => ({
@@ -83,13 +83,13 @@ describe("a member that comes back without data", () => {
   it("joins as a learner, and takes the place of its former self in one change once it is stable", () => {
     expect(withHeir.configuration).toEqual({ incoming: [1n, 2n, 3n], outgoing: [], learners: [13n] });
     expect(asks(seen(withHeir))).toEqual({ kind: "granted", clusterId: 7n });
-    expect(nextStep(seen(withHeir, { 3: GONE, 13: { stableMs: 4999 } }))).toEqual(
+    expect(nextHealStep(seen(withHeir, { 3: GONE, 13: { stableMs: 4999 } }))).toEqual(
       verdict("wait", "be stable"),
     );
-    const healed = applied(withHeir, nextStep(seen(withHeir, { 3: GONE })), LEAVE_JOINT);
+    const healed = applied(withHeir, nextHealStep(seen(withHeir, { 3: GONE })), LEAVE_JOINT);
     expect(healed).toMatchObject({ configuration: { incoming: [1n, 2n, 13n], learners: [] }, removed: [3n] });
     expect(healed.members.at(-1)).toEqual(memberOf(13, "m3"));
-    expect(nextStep(seen(healed))).toBeUndefined();
+    expect(nextHealStep(seen(healed))).toBeUndefined();
   });
 
   it.each([
@@ -99,7 +99,7 @@ describe("a member that comes back without data", () => {
     [{ term: 4, index: 12 }, true],
   ])("learns in a trial whether the leader lacks its committed entry %o", (committed, lacksEntry) => {
     const { copy } = seen(three);
-    const situation = seen(three, { 3: GONE }, { copy: { ...copy, lacks: ({ index }) => index === 15 } });
+    const situation = seen(three, { 3: GONE }, { copy: { ...copy, lacksEntry: ({ index }) => index === 15 } });
     expect(asks(situation, { committed }, true)).toEqual({
       kind: "granted",
       clusterId: three.clusterId,
@@ -107,7 +107,7 @@ describe("a member that comes back without data", () => {
     });
   });
 
-  it.each<readonly [string, Situation, string]>([
+  it.each<readonly [string, HealInput, string]>([
     ["its former self answers", seen(three, { 3: ILL }), "still answers"],
     ["its former self has just fallen silent", seen(three, { 3: silent(2999) }), "is gone"],
     ["the others are no healthy majority", seen(three, { 2: ILL, 3: GONE }), "no majority"],
@@ -187,10 +187,10 @@ describe("a member that comes back without data", () => {
   });
 
   it("gets no vote while the others are no healthy majority, or its former self is back", () => {
-    expect(nextStep(seen(withHeir, { 2: ILL, 3: GONE }))).toEqual(verdict("wait", "no majority"));
-    expect(nextStep(seen(withHeir, { 3: silent(2999) }))).toEqual(verdict("wait", "is gone"));
-    expect(nextStep(seen(withHeir))).toEqual(verdict("wait", "answers again"));
-    expect(applied(withHeir, nextStep(seen(withHeir, { 13: silent(60_000) }))).members).toEqual(
+    expect(nextHealStep(seen(withHeir, { 2: ILL, 3: GONE }))).toEqual(verdict("wait", "no majority"));
+    expect(nextHealStep(seen(withHeir, { 3: silent(2999) }))).toEqual(verdict("wait", "is gone"));
+    expect(nextHealStep(seen(withHeir))).toEqual(verdict("wait", "answers again"));
+    expect(applied(withHeir, nextHealStep(seen(withHeir, { 13: silent(60_000) }))).members).toEqual(
       three.members,
     );
     expect(asks(seen(applied(withHeir, { kind: "remove", id: idOf(13) })))).toMatchObject({
@@ -241,7 +241,7 @@ describe("a member that comes back without data", () => {
 describe("a learner", () => {
   it("is promoted if it has asked to be a voter", () => {
     const joining = applied(three, asks(seen(three), { name: "m4", wish: "voter" }));
-    expect(applied(joining, nextStep(seen(joining))).configuration.incoming).toEqual([1n, 2n, 3n, 13n]);
+    expect(applied(joining, nextHealStep(seen(joining))).configuration.incoming).toEqual([1n, 2n, 3n, 13n]);
   });
 
   it("is left alone if a person has added it, also after it has lost its data", () => {
@@ -249,7 +249,7 @@ describe("a learner", () => {
     const healed = applied(added, asks(seen(added, { 4: GONE }), { name: "m4" }));
     expect(healed.configuration.learners).toEqual([13n]);
     for (const membership of [added, healed])
-      expect(nextStep(seen(membership, { 3: silent(HOUR_MS) }))).toBeUndefined();
+      expect(nextHealStep(seen(membership, { 3: silent(HOUR_MS) }))).toBeUndefined();
   });
 });
 
@@ -258,7 +258,7 @@ describe("a machine with a new name", () => {
   const atAddress = { ...m4, peerUrls: ["http://m3"] };
   const waiting = applied(three, asks(seen(three, { 3: ILL }), m4));
   const votersAfter = (membership: Membership, health: Record<number, Partial<MemberHealth>>) =>
-    applied(membership, nextStep(seen(membership, health)), LEAVE_JOINT).configuration.incoming;
+    applied(membership, nextHealStep(seen(membership, health)), LEAVE_JOINT).configuration.incoming;
 
   it("replaces the dead voter at its peer URL, also if it loses its disk meanwhile", () => {
     expect(asks(seen(three, { 3: silent(2999) }), atAddress)).toEqual(verdict("wait", "is gone"));
@@ -268,7 +268,7 @@ describe("a machine with a new name", () => {
     expect(votersAfter(twice, { 3: GONE })).toEqual([1n, 2n, 23n]);
   });
 
-  it.each<readonly [string, Situation, Partial<Applicant>]>([
+  it.each<readonly [string, HealInput, Partial<Applicant>]>([
     ["that runs", seen(three), {}],
     ["without --auto-heal", seen(three, { 3: GONE }, { limits: { ...LIMITS, admitsNoOthers: true } }), {}],
     ["under the name of a third one", seen(three, { 3: GONE }), { name: "m2" }],
@@ -277,10 +277,10 @@ describe("a machine with a new name", () => {
   });
 
   it("replaces a voter elsewhere after the set time, before a spare does, and that voter comes back as a spare", () => {
-    expect(nextStep(seen(waiting, { 3: silent(59_999) }))).toEqual(verdict("wait", "m4 (d) takes its place"));
+    expect(nextHealStep(seen(waiting, { 3: silent(59_999) }))).toEqual(verdict("wait", "m4 (d) takes its place"));
     const late = { 3: silent(60_000) };
     expect(votersAfter(applied(withSpare, asks(seen(withSpare, late), m4)), late)).toEqual([1n, 2n, 13n]);
-    const replaced = applied(waiting, nextStep(seen(waiting, late)), LEAVE_JOINT);
+    const replaced = applied(waiting, nextHealStep(seen(waiting, late)), LEAVE_JOINT);
     expect(replaced.configuration.incoming).toEqual([1n, 2n, 13n]);
     expect(asks(seen(replaced), { id: idOf(23), formerId: idOf(3) })).toMatchObject({
       change: { member: { standing: "spare" } },
@@ -290,7 +290,7 @@ describe("a machine with a new name", () => {
   it("becomes one more voter if the silent one comes back, with or without its data", () => {
     expect(votersAfter(waiting, {})).toEqual([1n, 2n, 3n, 13n]);
     const both = applied(waiting, asks(seen(waiting, { 3: GONE }), { id: idOf(23) }));
-    const healed = applied(both, nextStep(seen(both, { 3: silent(60_000) })), LEAVE_JOINT);
+    const healed = applied(both, nextHealStep(seen(both, { 3: silent(60_000) })), LEAVE_JOINT);
     expect(votersAfter(healed, {})).toEqual([1n, 2n, 23n, 13n]);
   });
 
@@ -305,9 +305,9 @@ describe("a spare", () => {
   const late = { 3: silent(60_000) };
 
   it("waits until a voter has been silent for the set time, and it is stable itself", () => {
-    expect(nextStep(seen(withSpare, { 3: ILL }))).toBeUndefined();
-    expect(nextStep(seen(withSpare, { 3: silent(59_999) }))).toEqual(verdict("wait", "after 60 s"));
-    expect(nextStep(seen(withSpare, { ...late, 9: ILL }))).toEqual(verdict("wait", "no spare is stable"));
+    expect(nextHealStep(seen(withSpare, { 3: ILL }))).toBeUndefined();
+    expect(nextHealStep(seen(withSpare, { 3: silent(59_999) }))).toEqual(verdict("wait", "after 60 s"));
+    expect(nextHealStep(seen(withSpare, { ...late, 9: ILL }))).toEqual(verdict("wait", "no spare is stable"));
   });
 
   it.each([
@@ -320,49 +320,49 @@ describe("a spare", () => {
     for (const id of [9, 10])
       membership = applied(membership, asks(seen(membership), { ...memberOf(id), wish: "spare" }));
     const situation = seen(membership, { ...late, ...health }, { siteOf: (id) => sites[Number(id)] });
-    expect(nextStep(situation)).toMatchObject({ change: { kind: "displace", id: 3n, by } });
+    expect(nextHealStep(situation)).toMatchObject({ change: { kind: "displace", id: 3n, by } });
   });
 
   it("takes the voter's place, which comes back as a spare whatever it wishes", () => {
-    const displaced = applied(withSpare, nextStep(seen(withSpare, late)), LEAVE_JOINT);
+    const displaced = applied(withSpare, nextHealStep(seen(withSpare, late)), LEAVE_JOINT);
     expect(displaced.configuration.incoming).toEqual([1n, 2n, 9n]);
-    const back = asks(seen(displaced), { wish: "voter", formerId: idOf(3) }) as Step;
+    const back = asks(seen(displaced), { wish: "voter", formerId: idOf(3) }) as HealStep;
     expect(back.change).toMatchObject({ kind: "admit", member: { standing: "spare" } });
     expect(back.text).toContain("because a spare has taken its place");
   });
 
   it("takes the place of a voter that has lost its disk too often, but not of one that spares keep replacing", () => {
-    const after = (why: "lost" | "silent"): Situation => {
+    const after = (why: "lost" | "silent"): HealInput => {
       const departures = [30, 31].map((id) => ({ id: idOf(id), name: "m3", why, at: NOW }));
       return seen({ ...withSpare, departures }, late);
     };
     expect(asks(after("lost"))).toEqual(verdict("wait", "--auto-heal-limit"));
-    expect(nextStep(after("lost"))).toMatchObject({ change: { kind: "displace", id: 3n, by: 9n } });
-    expect(nextStep(after("silent"))).toEqual(verdict("wait", "--auto-heal-limit"));
+    expect(nextHealStep(after("lost"))).toMatchObject({ change: { kind: "displace", id: 3n, by: 9n } });
+    expect(nextHealStep(after("silent"))).toEqual(verdict("wait", "--auto-heal-limit"));
   });
 
   it("gives way to the voter's own successor while that answers, and else makes a spare of it", () => {
     const both = applied(withSpare, asks(seen(withSpare, late)));
-    expect(nextStep(seen(both, { ...late, 13: ILL }))).toEqual(verdict("wait", "be stable"));
-    const displaced = applied(both, nextStep(seen(both, { ...late, 13: GONE })), LEAVE_JOINT);
+    expect(nextHealStep(seen(both, { ...late, 13: ILL }))).toEqual(verdict("wait", "be stable"));
+    const displaced = applied(both, nextHealStep(seen(both, { ...late, 13: GONE })), LEAVE_JOINT);
     expect(displaced.members.at(-1)).toEqual({ ...memberOf(13, "m3"), standing: "spare" });
   });
 });
 
 describe("a member that leaves", () => {
-  const leaves = (situation: Situation) => judgeRequest({ kind: "leave", id: idOf(3) }, situation);
+  const leaves = (situation: HealInput) => evaluateHealRequest({ kind: "leave", id: idOf(3) }, situation);
 
   it("stays while it answers, if another member has asked", () => {
     const request = { kind: "leave", id: idOf(3), ifSilent: true } as const;
-    expect(judgeRequest(request, seen(three))).toEqual(verdict("wait", "once it is silent"));
-    expect(judgeRequest(request, seen(three, { 3: silent(2999) })).kind).toBe("wait");
-    expect(judgeRequest(request, seen(three, { 3: GONE }))).toMatchObject({ change: { kind: "leave" } });
+    expect(evaluateHealRequest(request, seen(three))).toEqual(verdict("wait", "once it is silent"));
+    expect(evaluateHealRequest(request, seen(three, { 3: silent(2999) })).kind).toBe("wait");
+    expect(evaluateHealRequest(request, seen(three, { 3: GONE }))).toMatchObject({ change: { kind: "leave" } });
   });
 
   it("gets two minutes to start if it was just admitted", () => {
     const joining = applied(three, asks(seen(three), { name: "m4", wish: "voter" }));
     const after = (ms: number) =>
-      judgeRequest({ kind: "leave", id: idOf(13), ifSilent: true }, seen(joining, { 13: silent(ms) }));
+      evaluateHealRequest({ kind: "leave", id: idOf(13), ifSilent: true }, seen(joining, { 13: silent(ms) }));
     expect(after(119_999).kind).toBe("wait");
     expect(after(120_000)).toMatchObject({ change: { kind: "leave" } });
   });

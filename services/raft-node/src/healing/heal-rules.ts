@@ -21,12 +21,12 @@
  * the replicated membership, not in the leader's memory. So a new leader continues it, and only starts the waiting times again.
  */
 import { hexId } from "@quorate/base";
-import { admissionRefusalText, memberLabel, type AdmissionRefusal, type Verdict } from "@quorate/lifecycle";
+import { admissionRefusalText, memberLabel, type AdmissionRefusal, type AdmissionVerdict } from "@quorate/lifecycle";
 import { compareCopies, type Copy } from "@quorate/lineage";
 import { couldBeQuorum, isMajority, isStandby, standbySitesOf } from "@quorate/quorum";
 import { isJoint, type MemberId } from "@quorate/raft";
 import {
-  hasRun,
+  hasEverStarted,
   isLearner,
   type ClusterMember,
   type Departure,
@@ -44,7 +44,7 @@ export interface HealLimits {
   /** How long a learner must have kept up before it gets a vote. */
   readonly stableAfterMs: number;
   /** How often members of one name may be replaced within an hour. */
-  readonly perHourMax: number;
+  readonly replacementsPerHourMax: number;
   /** If set, an applicant is admitted only as the replacement of the member that it was before. No process can add itself as a further member. */
   readonly admitsNoOthers?: boolean;
 }
@@ -63,7 +63,7 @@ export interface MemberHealth {
 }
 
 /** Everything that the leader knows when it applies the healing rules. */
-export interface Situation {
+export interface HealInput {
   readonly membership: Membership;
   /** The leader's own data. */
   readonly copy: Copy;
@@ -78,13 +78,13 @@ export interface Situation {
 }
 
 /** A change to propose. `text` says what it does. */
-export interface Step {
+export interface HealStep {
   readonly kind: "step";
   readonly change: MembershipChange;
   readonly text: string;
 }
 
-type WaitVerdict = Extract<Verdict, { kind: "wait" }>;
+type WaitVerdict = Extract<AdmissionVerdict, { kind: "wait" }>;
 
 /** The most learners that healing admits. Each costs the leader as much as a voter. */
 export const LEARNERS_MAX = 8;
@@ -98,13 +98,13 @@ export function isJoining({ standing, replaces }: ClusterMember): boolean {
 }
 
 /** Returns whether each member has ever started, by its id in hexadecimal. */
-export function whoHasRun({ members }: Membership): SurveyReport["hasRun"] {
-  return Object.fromEntries(members.map((member) => [hexId(member.id), hasRun(member)]));
+export function hasRunByMember({ members }: Membership): SurveyReport["hasRun"] {
+  return Object.fromEntries(members.map((member) => [hexId(member.id), hasEverStarted(member)]));
 }
 
 /** Decides on a request to the leader. Returns a verdict for the sender, or a membership change to propose first. */
-export function judgeRequest(request: HealRequest, situation: Situation): Verdict | Step {
-  const immediate = settledVerdict(request, situation.membership);
+export function evaluateHealRequest(request: HealRequest, situation: HealInput): AdmissionVerdict | HealStep {
+  const immediate = immediateVerdict(request, situation.membership);
   if (immediate !== undefined) return immediate;
   if (request.kind !== "admit") return evaluateLeaveRequest(request, situation);
   const outcome = evaluateApplicant(withListedPeerUrls(request.applicant, situation), situation);
@@ -115,7 +115,7 @@ export function judgeRequest(request: HealRequest, situation: Situation): Verdic
 }
 
 /** Returns the applicant with the peer URLs under which it must be listed. Two members that have got each other's volumes run at each other's listed peer URLs. If one of them loses its data, the list has its address for the other one. Its successor then inherits the entry of the member with its name, so the list keeps one entry for each address. */
-function withListedPeerUrls(applicant: Applicant, situation: Situation): Applicant {
+function withListedPeerUrls(applicant: Applicant, situation: HealInput): Applicant {
   const last = findLastMovedMember(applicant.peerUrls, situation);
   const sameNameMember = situation.membership.members.find(({ name }) => name === applicant.name);
   const isSwap = last !== undefined && sameNameMember !== undefined && overlap(last.runsAt, sameNameMember.peerUrls);
@@ -129,7 +129,7 @@ function withListedPeerUrls(applicant: Applicant, situation: Situation): Applica
  */
 function findLastMovedMember(
   peerUrls: readonly string[],
-  { membership: { members }, healthOf }: Situation,
+  { membership: { members }, healthOf }: HealInput,
 ): { readonly member: ClusterMember; readonly runsAt: readonly string[] } | undefined {
   const chain: NonNullable<ReturnType<typeof findLastMovedMember>>[] = [];
   for (;;) {
@@ -145,7 +145,7 @@ function findLastMovedMember(
 }
 
 /** Whether the applicant's old data have committed entries that the leader lacks. */
-function hasEntriesLeaderLacks({ committed }: Applicant, { copy }: Situation): boolean {
+function hasEntriesLeaderLacks({ committed }: Applicant, { copy }: HealInput): boolean {
   if (committed === undefined) return false;
   return ["ahead", "diverged"].includes(
     compareCopies({ lineage: copy.lineage, last: committed, committed }, copy),
@@ -153,9 +153,9 @@ function hasEntriesLeaderLacks({ committed }: Applicant, { copy }: Situation): b
 }
 
 /** Returns the verdict if it doesn't depend on anybody's health. */
-export function settledVerdict(request: HealRequest, membership: Membership): Verdict | undefined {
+export function immediateVerdict(request: HealRequest, membership: Membership): AdmissionVerdict | undefined {
   const { members, removed, departures = [], clusterId } = membership;
-  if (!membership.founded) return wait("the cluster is still being founded");
+  if (!membership.isBootstrapped) return wait("the cluster is still being founded");
   const isMember = (member: MemberId): boolean => members.some(({ id }) => id === member);
   if (request.kind === "check")
     return request.clusterId === clusterId && removed.includes(request.id)
@@ -173,7 +173,7 @@ export function settledVerdict(request: HealRequest, membership: Membership): Ve
 }
 
 /** Returns the change that the leader makes on its own initiative, or what it waits for. `undefined`: there is nothing to heal. */
-export function nextStep(situation: Situation): Step | WaitVerdict | undefined {
+export function nextHealStep(situation: HealInput): HealStep | WaitVerdict | undefined {
   const { members, configuration } = situation.membership;
   const outcomes = [
     ...members.filter(isJoining).map((learner) => evaluateJoiningLearner(learner, situation)),
@@ -186,7 +186,7 @@ export function nextStep(situation: Situation): Step | WaitVerdict | undefined {
   return step === undefined ? outcomes[0] : (findBlocker(situation) ?? step);
 }
 
-function evaluateApplicant(applicant: Applicant, situation: Situation): Verdict | Step {
+function evaluateApplicant(applicant: Applicant, situation: HealInput): AdmissionVerdict | HealStep {
   const { membership, healthOf, limits, now } = situation;
   const { id, name, peerUrls, clientUrls } = applicant;
   // While a successor replaces a voter, both are voters of one name.
@@ -247,7 +247,7 @@ function describeRole(member: ClusterMember, former: ClusterMember | undefined, 
 }
 
 /** Returns the members that the applicant was before, or whose peer URL it takes over. Returns a refusal if that is ambiguous or forbidden. */
-function findFormerMembers(applicant: Applicant, situation: Situation): ClusterMember[] | AdmissionRefusal {
+function findFormerMembers(applicant: Applicant, situation: HealInput): ClusterMember[] | AdmissionRefusal {
   const { membership, limits } = situation;
   const { name, peerUrls } = applicant;
   const { members } = membership;
@@ -286,7 +286,7 @@ function hasOtherName(member: ClusterMember, name: string): boolean {
   return member.name !== name && member.name !== "";
 }
 
-function urlConflictRefusal(holder: ClusterMember, situation: Situation): AdmissionRefusal {
+function urlConflictRefusal(holder: ClusterMember, situation: HealInput): AdmissionRefusal {
   const last = findLastMovedMember(holder.peerUrls, situation);
   return last === undefined
     ? { kind: "url-taken", holder, isUnresponsive: !isResponsive(holder.id, situation) }
@@ -312,7 +312,7 @@ function inheritedRole(
 }
 
 /** Returns the role of an applicant that was not a member before, or why it is refused. */
-function roleForNewcomer(applicant: Applicant, situation: Situation): LearnerRole | AdmissionRefusal {
+function roleForNewcomer(applicant: Applicant, situation: HealInput): LearnerRole | AdmissionRefusal {
   const { name, wish } = applicant;
   const { members, departures, configuration } = situation.membership;
   if (configuration.learners.length >= LEARNERS_MAX)
@@ -330,7 +330,7 @@ function roleForNewcomer(applicant: Applicant, situation: Situation): LearnerRol
 }
 
 /** Returns the voter that is most likely dead and has no successor yet. One that has just died doesn't count as unresponsive yet, only as unhealthy. */
-function findSuspectedVoter(situation: Situation): MemberId | undefined {
+function findSuspectedVoter(situation: HealInput): MemberId | undefined {
   const { membership, healthOf } = situation;
   return membership.configuration.incoming
     .filter((voter) => !healthOf(voter).isHealthy)
@@ -340,7 +340,7 @@ function findSuspectedVoter(situation: Situation): MemberId | undefined {
     .sort((a, b) => (healthOf(b).unresponsiveMs ?? -1) - (healthOf(a).unresponsiveMs ?? -1))[0];
 }
 
-function evaluateJoiningLearner(learner: ClusterMember, situation: Situation): Step | WaitVerdict | undefined {
+function evaluateJoiningLearner(learner: ClusterMember, situation: HealInput): HealStep | WaitVerdict | undefined {
   const { membership, healthOf, limits } = situation;
   const replaced = membership.members.find(({ id }) => id === learner.replaces);
   const isSpare = learner.standing === "spare";
@@ -369,7 +369,7 @@ function evaluateJoiningLearner(learner: ClusterMember, situation: Situation): S
 }
 
 /** After a failover from another site, the source of the data is an interim voter. It gives up its vote once all responsive members have theirs. */
-function evaluateInterimVoter(situation: Situation): Step | undefined {
+function evaluateInterimVoter(situation: HealInput): HealStep | undefined {
   const { members, configuration, interimVoter } = situation.membership;
   const source = members.find(({ id }) => id === interimVoter && configuration.incoming.includes(id));
   const voters = configuration.incoming.filter((id) => id !== interimVoter);
@@ -379,7 +379,7 @@ function evaluateInterimVoter(situation: Situation): Step | undefined {
   return { kind: "step", change: { kind: "switch", voters }, text };
 }
 
-function evaluateVoter(voter: ClusterMember, situation: Situation): Step | WaitVerdict | undefined {
+function evaluateVoter(voter: ClusterMember, situation: HealInput): HealStep | WaitVerdict | undefined {
   const { membership, healthOf, limits, now } = situation;
   const successors = membership.members.filter(
     ({ id, replaces }) => replaces === voter.id && isResponsive(id, situation),
@@ -415,7 +415,7 @@ function evaluateVoter(voter: ClusterMember, situation: Situation): Step | WaitV
 }
 
 /** Whether a spare is at a standby site. Such a spare waits until its site votes. If it replaced a voter of another site, a switch to its own site would give that site one voter more than the operator has chosen. */
-function isAtStandbySite({ site }: ClusterMember, situation: Situation): boolean {
+function isAtStandbySite({ site }: ClusterMember, situation: HealInput): boolean {
   if (site === undefined) return false;
   const { members, configuration } = situation.membership;
   // A standby that has just returned under a new id has not published its site yet, and may be the only one of this site.
@@ -431,7 +431,7 @@ function isAtStandbySite({ site }: ClusterMember, situation: Situation): boolean
 function sortSparesBySite(
   spares: readonly ClusterMember[],
   voter: ClusterMember,
-  situation: Situation,
+  situation: HealInput,
 ): ClusterMember[] {
   const { membership, siteOf } = situation;
   const rank = ({ id }: ClusterMember): number => {
@@ -446,8 +446,8 @@ function sortSparesBySite(
 
 function evaluateLeaveRequest(
   { id, ifSilent }: { readonly id: MemberId; readonly ifSilent?: boolean },
-  situation: Situation,
-): Verdict | Step {
+  situation: HealInput,
+): AdmissionVerdict | HealStep {
   const { membership, limits, now } = situation;
   const member = membership.members.find((candidate) => candidate.id === id)!;
   const label = memberLabel(member);
@@ -464,7 +464,7 @@ function evaluateLeaveRequest(
 }
 
 /** Returns why no step at all may be taken now. */
-function findBlocker(situation: Situation): WaitVerdict | undefined {
+function findBlocker(situation: HealInput): WaitVerdict | undefined {
   const { configuration } = situation.membership;
   if (isJoint(configuration)) return wait("another change of the members is not finished");
   if (situation.isDisputed) return wait("the members' data differ, and no majority agrees");
@@ -473,7 +473,7 @@ function findBlocker(situation: Situation): WaitVerdict | undefined {
   return checkHealthyMajority(configuration.incoming, situation);
 }
 
-function checkHealthyMajority(voters: readonly MemberId[], { healthOf }: Situation): WaitVerdict | undefined {
+function checkHealthyMajority(voters: readonly MemberId[], { healthOf }: HealInput): WaitVerdict | undefined {
   const healthy = voters.filter((id) => healthOf(id).isHealthy).length;
   if (isMajority(healthy, voters.length)) return undefined;
   return wait(
@@ -484,29 +484,29 @@ function checkHealthyMajority(voters: readonly MemberId[], { healthOf }: Situati
 function checkReplacementRate(
   { name }: ClusterMember,
   countedReasons: readonly Departure["why"][],
-  { membership, now, limits }: Situation,
+  { membership, now, limits }: HealInput,
 ): WaitVerdict | undefined {
   // An earlier leader's clock may have been far ahead.
   const recent = (membership.departures ?? []).filter(
     (departure) => departure.name === name && countedReasons.includes(departure.why) && Math.abs(now - departure.at) < HOUR_MS,
   );
-  if (recent.length < limits.perHourMax) return undefined;
-  const until = new Date(recent.at(-limits.perHourMax)!.at + HOUR_MS).toISOString();
+  if (recent.length < limits.replacementsPerHourMax) return undefined;
+  const until = new Date(recent.at(-limits.replacementsPerHourMax)!.at + HOUR_MS).toISOString();
   return wait(
     `${name} was replaced ${recent.length} times within an hour (--auto-heal-limit), and not again before ${until}. ` +
       "Check that its volume is mounted and sound",
   );
 }
 
-function isResponsive(member: MemberId, { healthOf }: Situation): boolean {
+function isResponsive(member: MemberId, { healthOf }: HealInput): boolean {
   return healthOf(member).unresponsiveMs === undefined;
 }
 
-function isUnresponsiveFor(member: MemberId, ms: number, { healthOf }: Situation): boolean {
+function isUnresponsiveFor(member: MemberId, ms: number, { healthOf }: HealInput): boolean {
   return (healthOf(member).unresponsiveMs ?? -1) >= ms;
 }
 
-function granted({ clusterId }: Membership): Extract<Verdict, { kind: "granted" }> {
+function granted({ clusterId }: Membership): Extract<AdmissionVerdict, { kind: "granted" }> {
   return { kind: "granted", clusterId };
 }
 
@@ -514,10 +514,10 @@ function wait(why: string): WaitVerdict {
   return { kind: "wait", why };
 }
 
-function expired(id: MemberId): Verdict {
+function expired(id: MemberId): AdmissionVerdict {
   return { kind: "expired", why: `member ${hexId(id)} was removed` };
 }
 
-function refused(cause: AdmissionRefusal): Verdict {
+function refused(cause: AdmissionRefusal): AdmissionVerdict {
   return { kind: "refused", cause, why: admissionRefusalText(cause) };
 }

@@ -7,7 +7,7 @@ import type { Logger } from "@quorate/telemetry";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { serveBootstrapSubject } from "../messages/founding-subject";
-import { ownChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
+import { ownMembershipChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { DEFAULT_LEADER_PRIORITY, Placements, type Placement } from "../sites/placements";
 import { PreferredLeader } from "../sites/preferred-leader";
 import { sendHealMessage } from "./ask-leader";
@@ -21,17 +21,17 @@ import {
 } from "./heal-messages";
 import {
   isJoining,
-  judgeRequest,
-  nextStep,
-  settledVerdict,
-  whoHasRun,
+  evaluateHealRequest,
+  nextHealStep,
+  immediateVerdict,
+  hasRunByMember,
   type HealLimits,
-  type Situation,
-  type Step,
+  type HealInput,
+  type HealStep,
 } from "./heal-rules";
-import { HealthRecord, LogStalls, type Sighting } from "./health-record";
+import { HealthTracker, LogStalls, type MemberObservation } from "./health-record";
 
-export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "perHourMax" | "admitsNoOthers"> {
+export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "replacementsPerHourMax" | "admitsNoOthers"> {
   readonly memberId: MemberId;
   readonly clusterIdentity: ClusterIdentity;
   readonly incarnation: number;
@@ -86,7 +86,7 @@ const REQUESTS_MAX = 64;
 
 /** Runs the rules of healing while this member leads, and answers surveys at all times. The same surveys tell when to transfer the leadership to a preferred leader. Without spares, sites and priorities it sends nothing while there is nothing to heal. All state that must outlive a leader is in the replicated membership. */
 export class Healer {
-  readonly #health = new HealthRecord(SURVEY_GAP_MS_MAX);
+  readonly #health = new HealthTracker(SURVEY_GAP_MS_MAX);
   readonly #stalls: LogStalls;
   readonly #limits: HealLimits;
   readonly #placements: Placements;
@@ -105,11 +105,11 @@ export class Healer {
     private readonly options: HealerOptions,
     private readonly dependencies: HealerDependencies,
   ) {
-    const { spareAfterMs, perHourMax, admitsNoOthers = false, electionTimeoutMs } = options;
+    const { spareAfterMs, replacementsPerHourMax: perHourMax, admitsNoOthers = false, electionTimeoutMs } = options;
     const lostAfterMs = LOST_AFTER_ELECTION_TIMEOUTS * electionTimeoutMs;
     this.#limits = {
       spareAfterMs,
-      perHourMax,
+      replacementsPerHourMax: perHourMax,
       admitsNoOthers,
       lostAfterMs,
       stableAfterMs: STABLE_AFTER_ELECTION_TIMEOUTS * electionTimeoutMs,
@@ -139,7 +139,7 @@ export class Healer {
     for (const { member, active, state } of this.#statusIfLeader()?.peers ?? []) {
       if (!active) absences[hexId(member)] = "unheard";
       else if (state === "snapshot") absences[hexId(member)] = "snapshot";
-      else if (this.#stalls.has(member)) absences[hexId(member)] = "stalled";
+      else if (this.#stalls.isStalled(member)) absences[hexId(member)] = "stalled";
     }
     return absences;
   }
@@ -190,7 +190,7 @@ export class Healer {
     const term = leads ? raft.term : undefined;
     if (term !== this.#leaderTerm) {
       this.#leaderTerm = term;
-      this.#health.forget();
+      this.#health.reset();
       this.#isProposing = false;
       this.#status = undefined;
       for (const { respond } of this.#requests.splice(0))
@@ -212,7 +212,7 @@ export class Healer {
     const isVoterSuspected = peers.some(
       ({ member, active }) =>
         configuration.incoming.includes(member) &&
-        (!active || this.#stalls.has(member) || this.#health.healthOf(member).unresponsiveMs !== undefined),
+        (!active || this.#stalls.isStalled(member) || this.#health.healthOf(member).unresponsiveMs !== undefined),
     );
     // Unresponsiveness is measured only while surveys run. So they begin before a new machine asks to replace the voter.
     return isVoterSuspected && (hasSpare || this.#limits.admitsNoOthers !== true);
@@ -221,7 +221,7 @@ export class Healer {
   /** Sends this member's site and leader priority to the other members, if that is due. */
   #announcePlacement({ memberId, term }: RaftStatus): void {
     const { transport, subjects, clock } = this.dependencies;
-    const introduction = this.#placements.takeIntroduction(term, clock.now());
+    const introduction = this.#placements.takeAnnouncement(term, clock.now());
     if (introduction === undefined) return;
     const payload = encodeHealMessage({ ...introduction, history: this.options.clusterIdentity });
     for (const { id } of this.#membership.members)
@@ -244,7 +244,7 @@ export class Healer {
       const { stableMs, leaderPriority: priority = DEFAULT_LEADER_PRIORITY } = this.#health.healthOf(id);
       return { id, priority, stableMs };
     });
-    const successor = this.#preferredLeader.takeSuccessor(voters, clock.now());
+    const successor = this.#preferredLeader.takeTransferTarget(voters, clock.now());
     if (successor === undefined) return;
     const { id, priority } = successor;
     logger.info("handing the leadership to a member with a higher priority", { to: hexId(id), priority });
@@ -266,7 +266,7 @@ export class Healer {
       return void this.#buildReport(message.about).then(respond);
     if (message.kind !== "admit" && message.kind !== "leave" && message.kind !== "check") return;
     if (this.#statusIfLeader() === undefined) return respond({ kind: "wait", why: "the leader has changed" });
-    const immediate = settledVerdict(message, this.#membership);
+    const immediate = immediateVerdict(message, this.#membership);
     if (immediate !== undefined) return respond(immediate);
     this.#lastRequestAt = this.dependencies.clock.now();
     if (this.#requests.length < REQUESTS_MAX) this.#requests.push({ request: message, respond });
@@ -277,9 +277,9 @@ export class Healer {
     const pings = await Promise.all(about.map((member) => this.#requestReport(member, [], PING_TIMEOUT_MS)));
     const responding = about.filter((_, index) => pings[index] !== undefined);
     const { memberId, clusterIdentity, incarnation, peerUrls, initialMembers } = this.options;
-    const isStuck = isHeld() || this.#stalls.has(memberId);
+    const isStuck = isHeld() || this.#stalls.isStalled(memberId);
     const applied = view().position.index;
-    const hasRun = whoHasRun(this.#membership);
+    const hasRun = hasRunByMember(this.#membership);
     return {
       kind: "report",
       history: clusterIdentity,
@@ -324,7 +324,7 @@ export class Healer {
     const status = this.#statusIfLeader();
     if (status?.term !== term) return;
     const observations = members.map((id, index) => this.#observe(id, reports[index], !inactive.includes(id), status));
-    this.#health.recordSurvey({ sightings: observations, beganAt, endedAt: clock.now(), applied });
+    this.#health.recordSurvey({ observations, beganAt, endedAt: clock.now(), applied });
     if (!this.#isProposing && membership === this.#membership) this.#decide();
     if (!this.#isProposing) this.#transferLeadershipIfDue(status);
   }
@@ -334,12 +334,12 @@ export class Healer {
     report: SurveyReport | undefined,
     isActive: boolean,
     { peers }: RaftStatus,
-  ): Sighting {
+  ): MemberObservation {
     const { agrees } = this.dependencies;
     const isSelf = member === this.options.memberId;
     const follows = peers.some((peer) => peer.member === member && peer.state !== "snapshot");
     const isConsistent = !this.#hasCorruptAlarm(member) && (isSelf || (follows && agrees(member)));
-    return { member, report, isActive, isStalled: this.#stalls.has(member), isSound: isConsistent };
+    return { member, report, isActive, isStalled: this.#stalls.isStalled(member), isConsistent };
   }
 
   /** Whether a CORRUPT alarm names the member. It names member 0 if no majority agrees. */
@@ -351,20 +351,20 @@ export class Healer {
   /** Applies the healing rules, and proposes one change at most. A request that is not answered stays for the next survey. */
   #decide(): void {
     const { view, lacks } = this.dependencies;
-    const situation: Situation = {
+    const situation: HealInput = {
       membership: this.#membership,
-      copy: { lineage: { ...this.options.clusterIdentity, ancestors: [] }, last: view().raft.last, lacks },
+      copy: { lineage: { ...this.options.clusterIdentity, ancestors: [] }, last: view().raft.last, lacksEntry: lacks },
       healthOf: (member) => this.#health.healthOf(member),
       siteOf: (member) => this.#placements.siteOf(member),
       isDisputed: this.#hasCorruptAlarm(0n),
       now: this.dependencies.wallClock(),
       limits: this.#limits,
     };
-    const ownOutcome = nextStep(situation);
+    const ownOutcome = nextHealStep(situation);
     let step = ownOutcome?.kind === "step" ? ownOutcome : undefined;
     let why = ownOutcome?.kind === "wait" ? ownOutcome.why : undefined;
     this.#requests = this.#requests.filter(({ request, respond }) => {
-      const outcome = judgeRequest(request, situation);
+      const outcome = evaluateHealRequest(request, situation);
       if (outcome.kind === "step") step ??= outcome;
       else respond(outcome);
       if (outcome.kind === "wait") why ??= outcome.why;
@@ -378,14 +378,14 @@ export class Healer {
     this.dependencies.timeline?.healingWaits(why);
   }
 
-  #propose({ change, text }: Step): void {
+  #propose({ change, text }: HealStep): void {
     const { raft, logger } = this.dependencies;
     this.#status = text;
     if (change.kind === "raise-version")
       return raft.tell({ kind: "raise-cluster-version", version: change.version });
     this.#isProposing = true;
     raft.tell(
-      ownChange(change, (isApplied) => {
+      ownMembershipChange(change, (isApplied) => {
         this.#isProposing = false;
         if (!isApplied) return;
         logger.warn(`healing: ${text}`);

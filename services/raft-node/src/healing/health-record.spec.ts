@@ -1,6 +1,6 @@
 import type { MemberId } from "@quorate/raft";
 import type { SurveyReport } from "./heal-messages";
-import { HealthRecord, type Sighting } from "./health-record";
+import { HealthTracker, type MemberObservation } from "./health-record";
 
 const [WITNESS, WATCHED] = [1n, 2n] as MemberId[] as [MemberId, MemberId];
 const REPORT: SurveyReport = {
@@ -13,14 +13,14 @@ const REPORT: SurveyReport = {
   leaderPriority: 1,
   hasRun: {},
 };
-const WELL = { report: REPORT, isActive: true, isSound: true };
+const WELL = { report: REPORT, isActive: true, isConsistent: true };
 const QUIET = { report: undefined, isActive: false };
 
-type Round = Partial<Sighting> & { readonly responding?: readonly MemberId[]; readonly pauseMs?: number };
+type Round = Partial<MemberObservation> & { readonly responding?: readonly MemberId[]; readonly pauseMs?: number };
 
 /** Returns the health after surveys that are a second apart. */
 function after(...rounds: readonly Round[]) {
-  const record = new HealthRecord(2000);
+  const record = new HealthTracker(2000);
   let at = 0;
   for (const { responding = [], pauseMs = 1000, ...watched } of rounds) {
     at += pauseMs;
@@ -28,7 +28,7 @@ function after(...rounds: readonly Round[]) {
       { ...WELL, member: WITNESS, report: { ...REPORT, answering: responding } },
       { ...WELL, member: WATCHED, ...watched },
     ];
-    record.recordSurvey({ sightings, beganAt: at, endedAt: at, applied: 10 });
+    record.recordSurvey({ observations: sightings, beganAt: at, endedAt: at, applied: 10 });
   }
   return record.healthOf(WATCHED);
 }
@@ -63,7 +63,7 @@ describe("the health of a member", () => {
     ["restarts", { report: { ...REPORT, incarnation: 0 } }],
     ["lags", { report: { ...REPORT, applied: 9 } }],
     ["doesn't serve", { report: { ...REPORT, isServing: false } }],
-    ["has another hash", { isSound: false }],
+    ["has another hash", { isConsistent: false }],
   ])("begins stability anew when it %s", (_, round) => {
     expect(after({}, {}, {}, {}).stableMs).toBe(3000);
     expect(after({}, round, {}, {}).stableMs).toBe(1000);

@@ -3,7 +3,7 @@ import type { SurveyReport } from "./heal-messages";
 import type { MemberHealth } from "./heal-rules";
 
 /** What the leader has learned about one member in a survey. */
-export interface Sighting {
+export interface MemberObservation {
   readonly member: MemberId;
   /** The member's report, or `undefined` if it has not answered the survey. */
   readonly report: SurveyReport | undefined;
@@ -12,11 +12,11 @@ export interface Sighting {
   /** True if the member answers Raft's heartbeats, but stores no new entries. */
   readonly isStalled?: boolean | undefined;
   /** True if the member needs no snapshot, has the leader's hash, and no alarm names it. */
-  readonly isSound: boolean;
+  readonly isConsistent: boolean;
 }
 
 export interface SurveyResult {
-  readonly sightings: readonly Sighting[];
+  readonly observations: readonly MemberObservation[];
   readonly beganAt: number;
   readonly endedAt: number;
   /** The leader's applied index at the beginning. */
@@ -33,7 +33,7 @@ interface HealthHistory {
 const UNKNOWN: MemberHealth = { isHealthy: false, unresponsiveMs: undefined, stableMs: 0 };
 
 /** Derives the health of each member from an unbroken run of surveys. Time without surveys counts neither as stable nor as unresponsive. */
-export class HealthRecord {
+export class HealthTracker {
   #histories = new Map<MemberId, HealthHistory>();
   #lastSurvey: SurveyResult | undefined;
 
@@ -45,11 +45,11 @@ export class HealthRecord {
   }
 
   recordSurvey(survey: SurveyResult): void {
-    const { sightings: observations, beganAt, endedAt } = survey;
+    const { observations, beganAt, endedAt } = survey;
     const last =
       this.#lastSurvey !== undefined && beganAt - this.#lastSurvey.endedAt <= this.gapMsMax ? this.#lastSurvey : undefined;
     const reachedByPeers = new Set(observations.flatMap(({ report }) => report?.answering ?? []));
-    const histories = observations.map(({ member, report, isActive, isStalled, isSound: isConsistent }) => {
+    const histories = observations.map(({ member, report, isActive, isStalled, isConsistent }) => {
       const before = last && this.#histories.get(member);
       const isUnreachable = report === undefined && !isActive && !reachedByPeers.has(member);
       // Its report proves that the network works. So if it is inactive in Raft, its Raft messages are being dropped.
@@ -75,7 +75,7 @@ export class HealthRecord {
   }
 
   /** Called when a leadership begins or ends. */
-  forget(): void {
+  reset(): void {
     this.#lastSurvey = undefined;
     this.#histories.clear();
   }
@@ -107,7 +107,7 @@ export class LogStalls {
     this.#now = now;
   }
 
-  has(member: MemberId): boolean {
+  isStalled(member: MemberId): boolean {
     return this.#now - (this.#behind.get(member)?.since ?? Infinity) >= this.stallMs;
   }
 }

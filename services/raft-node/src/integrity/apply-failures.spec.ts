@@ -4,7 +4,7 @@ import { SILENT_LOGGER } from "@quorate/telemetry";
 import type { IntegrityMessage } from "@quorate/wire";
 import type { ApplyFailureReport } from "../messages/applier-messages";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
-import { ApplyFailures } from "./apply-failures";
+import { ApplyFailureHandler } from "./apply-failures";
 
 describe("a leader that can't apply an entry", () => {
   it.each([1000, 3000])(
@@ -25,11 +25,11 @@ describe("a leader that can't apply an entry", () => {
           message.settled();
         });
       };
-      const failures = new ApplyFailures(
+      const failures = new ApplyFailureHandler(
         { memberId: voters[0]! },
         { raft: { tell }, view: () => view as unknown as NodeView, clock, logger: SILENT_LOGGER },
       );
-      failures.report({ kind: "apply-held", index: 5 } as ApplyFailureReport);
+      failures.handleReport({ kind: "apply-held", index: 5 } as ApplyFailureReport);
 
       for (; clock.now() < 4 * timeoutMs; clock.advance(100))
         for (const voter of voters.slice(1))

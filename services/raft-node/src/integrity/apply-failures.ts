@@ -14,7 +14,7 @@ const RETRY_MS = 1000;
  * Handles an entry that the applier can't apply. This member gets its report into the log, and looks for a member that
  * has applied the entry, to get its state. The leader writes the reports of all members to the log.
  */
-export class ApplyFailures {
+export class ApplyFailureHandler {
   #heldEntry: { readonly index: number; readonly report: ApplyReport | undefined } | undefined;
   #voidedRequests = 0;
   /** Reports and transfers that this leader has begun, with the time of the last attempt. */
@@ -61,7 +61,7 @@ export class ApplyFailures {
     return { effectsWanted: index, ...(report === undefined ? {} : { applyReport: report }) };
   }
 
-  report(report: ApplyFailureReport | ResponseFailedReport): void {
+  handleReport(report: ApplyFailureReport | ResponseFailedReport): void {
     const { logger } = this.dependencies;
     switch (report.kind) {
       case "apply-held":

@@ -249,7 +249,7 @@ describe("CorruptionMonitor", () => {
 
   it("tells all members of its own corruption before it ends", () => {
     const bench = new Bench();
-    bench.monitor.announce(WHY);
+    bench.monitor.announceCorruption(WHY);
     const note = { senderCorrupt: { incarnation: 7, why: WHY } };
     expect(bench.said()).toEqual([
       [B, note],

@@ -97,7 +97,7 @@ export class CorruptionMonitor {
   }
 
   /** Handles the result of a comparison of all members, on the leader. */
-  judged(verdict: HashVerdict, why: string): void {
+  handleVerdict(verdict: HashVerdict, why: string): void {
     if (verdict.kind === "undecided") this.#stopWrites(why);
     if (verdict.kind !== "minority") return;
     this.#mismatchState = "settled";
@@ -110,7 +110,7 @@ export class CorruptionMonitor {
   }
 
   /** Notifies the other members that this one is corrupt and about to exit, so that the leader raises the alarm. */
-  announce(why: string): void {
+  announceCorruption(why: string): void {
     const { memberId, incarnation } = this.options;
     const senderCorrupt = { incarnation, why };
     for (const to of membersOf(this.dependencies.view().raft.configuration)) {
@@ -188,10 +188,10 @@ export class CorruptionMonitor {
     if (verdict.kind === "minority" || isOverdue) {
       const why = `states differ at log index ${this.#comparison.disputedIndex}: their effect hashes are not equal`;
       this.#comparison.close();
-      return this.judged(verdict, why);
+      return this.handleVerdict(verdict, why);
     }
     if (!shouldQuery) return;
-    for (const [member, effectsWanted] of this.#comparison.questions(voters)) {
+    for (const [member, effectsWanted] of this.#comparison.missingHashes(voters)) {
       peers.sendIntegrityReport(member, { effectsWanted });
     }
   }

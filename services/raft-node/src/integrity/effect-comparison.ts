@@ -77,7 +77,7 @@ export class EffectComparison {
   }
 
   /** Returns the members to ask for a hash, each with the index. */
-  questions(voters: readonly MemberId[]): readonly (readonly [MemberId, number])[] {
+  missingHashes(voters: readonly MemberId[]): readonly (readonly [MemberId, number])[] {
     const dispute = this.#dispute;
     if (dispute === undefined) return [];
     return voters.filter((voter) => !dispute.hashes.has(voter)).map((voter) => [voter, dispute.index]);

@@ -56,7 +56,7 @@ class Bench {
         clock: this.time,
         logger: SILENT_LOGGER,
         view: () => this.#view(),
-        judged: (verdict) => void this.verdicts.push(verdict),
+        onMismatch: (verdict) => void this.verdicts.push(verdict),
       },
     );
   }
@@ -117,7 +117,7 @@ describe("HashCheck", () => {
     bench.run(61_000);
     bench.network.disconnect(`${B}`);
     bench.run(60_000);
-    bench.check.initially(() => undefined);
+    bench.check.checkAtStartup(() => undefined);
     bench.time.advance(30_000);
     expect(info.mock.calls.map(([message]) => message)).toEqual([
       "all compared members hold the same key-values",
@@ -137,10 +137,10 @@ describe("HashCheck", () => {
   it("keeps a member that differs from serving, and no other", () => {
     const bench = new Bench();
     const told: (string | undefined)[] = [];
-    bench.check.initially((why) => told.push(why));
+    bench.check.checkAtStartup((why) => told.push(why));
     bench.time.advance(20_000);
     bench.responses.get(A)!.state = 99;
-    bench.check.initially((why) => told.push(why));
+    bench.check.checkAtStartup((why) => told.push(why));
     bench.time.advance(20_000);
     expect(told).toStrictEqual([undefined, expect.stringMatching(/key-values differ at revision 10/)]);
   });
@@ -151,7 +151,7 @@ describe("HashCheck", () => {
     bench.responses.get(B)!.state = 99;
     const back = bench.responses.get(C)!;
     bench.responses.delete(C);
-    bench.check.initially((why) => told.push(why));
+    bench.check.checkAtStartup((why) => told.push(why));
     bench.time.advance(30_000);
     expect(told).toStrictEqual([]);
     bench.responses.set(C, back);

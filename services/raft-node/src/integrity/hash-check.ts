@@ -46,7 +46,7 @@ export class HashCheck {
       readonly logger: Logger;
       readonly view: () => NodeView;
       /** Called unless all known hashes are equal. */
-      readonly judged: (verdict: HashVerdict, why: string) => void;
+      readonly onMismatch: (verdict: HashVerdict, why: string) => void;
     },
   ) {
     this.#nextCheckAt = dependencies.clock.now() + (options.everyMs ?? Infinity);
@@ -76,7 +76,7 @@ export class HashCheck {
    *
    * @param done Called once, with the fault if a majority has another state.
    */
-  initially(done: (why: string | undefined) => void): void {
+  checkAtStartup(done: (why: string | undefined) => void): void {
     const { logger, view, clock } = this.dependencies;
     const { raft, position } = view();
     const { memberId } = this.options;
@@ -90,7 +90,7 @@ export class HashCheck {
         });
       else logger.info(NOTHING_COMPARED_MESSAGE, logFields);
       if (verdict.kind === "undecided") {
-        clock.setTimer(INITIAL_RETRY_MS, () => this.initially(done));
+        clock.setTimer(INITIAL_RETRY_MS, () => this.checkAtStartup(done));
         return;
       }
       const isWrong = verdict.kind === "minority" && verdict.members.includes(memberId);
@@ -99,7 +99,7 @@ export class HashCheck {
   }
 
   #startCheck(range: HashRange): void {
-    const { logger, view, judged } = this.dependencies;
+    const { logger, view, onMismatch: judged } = this.dependencies;
     const { incoming, learners } = view().raft.configuration;
     this.#isRunning = true;
     this.#compare(

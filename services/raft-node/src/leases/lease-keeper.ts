@@ -250,7 +250,7 @@ export class LeaseKeeper {
       (query) =>
         !(query.kind === "time-to-live" && query.keys) &&
         this.#lessor.find(query.id) !== undefined &&
-        this.#unapplied.spare(query.id, index!),
+        this.#unapplied.cannotAffect(query.id, index!),
     );
   }
 
@@ -446,7 +446,7 @@ export class LeaseKeeper {
   }
 
   #encoderFor({ batch }: LeaseWaiter): ResponseEncoder {
-    return this.#encoder.as(batch.answerAs);
+    return this.#encoder.forMember(batch.answerAs);
   }
 
   #settle({ batch, position }: LeaseWaiter, result: Result): void {

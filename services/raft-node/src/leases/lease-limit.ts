@@ -17,13 +17,13 @@ export class LeaseLimit {
 
   constructor(
     private readonly options: LeaseLimitOptions,
-    private readonly dependencies: { readonly logger: Logger; readonly tell: (isFull: boolean) => void },
+    private readonly dependencies: { readonly logger: Logger; readonly notifyGateways: (isFull: boolean) => void },
   ) {}
 
   /** Called at each tick of the lessor. Gateways forget a notice that isn't repeated, so a lost one does no lasting harm. */
   check(leases: number): void {
     const { advised, max } = this.options;
-    const { logger, tell: notifyGateways } = this.dependencies;
+    const { logger, notifyGateways } = this.dependencies;
     const isFull = leases >= max;
     if (this.#isFull || isFull) {
       this.#isFull = isFull;

@@ -1,7 +1,7 @@
 import type { LogIndex } from "@quorate/raft";
 import type { RespondAs, LeaseQuery, RefusalReason, Result } from "@quorate/wire";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
-import { encodeResults, refusal } from "../messages/node-answers";
+import { encodeResults, encodeRefusalResponse } from "../messages/node-answers";
 
 /** A gateway's queries about leases, which get one common response. */
 export class LeaseQueryBatch {
@@ -37,7 +37,7 @@ export class LeaseQueryBatch {
   /** Refuses all queries. The gateway may send them again. */
   refuse(reason: RefusalReason, view: LeadershipView): void {
     this.requester.span?.end(`refused: ${reason}`);
-    this.requester.respond(refusal(reason, view));
+    this.requester.respond(encodeRefusalResponse(reason, view));
   }
 }
 

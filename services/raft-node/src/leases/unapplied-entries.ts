@@ -31,7 +31,7 @@ export class UnappliedEntries {
   }
 
   /** True if no entry up to `index` can revoke the lease or forbid its renewal. Expiries don't count: the lessor knows its own. */
-  spare(id: LeaseId, index: number): boolean {
+  cannotAffect(id: LeaseId, index: number): boolean {
     if (index > this.#lastIndex) return false;
     for (const entries of this.#undecoded.drain()) for (const entry of entries) this.#decode(entry);
     return this.#barrierAt <= this.#appliedIndex && !this.#revokedAt.has(id);

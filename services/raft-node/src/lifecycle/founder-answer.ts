@@ -3,10 +3,10 @@ import type { InitialMemberResponse } from "@quorate/lifecycle";
 import { ID, jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
 import { AGREEMENT } from "@quorate/member-folder";
-import { parsedJson } from "../messages/parsed-json";
+import { tryParseJsonMessage } from "../messages/parsed-json";
 
 /** The query that an initial member sends to the others during bootstrap. */
-export const QUESTION = z.object({ asker: ID, hasBegun: z.boolean() });
+export const BOOTSTRAP_QUERY = z.object({ asker: ID, hasBegun: z.boolean() });
 const COPY_SUMMARY = z.object({
   clusterId: ID,
   mark: z.number().optional(),
@@ -41,7 +41,7 @@ export function encodeBootstrapResponse(response: InitialMemberResponse): Uint8A
 
 /** @returns `undefined` if the response is malformed. */
 export function decodeBootstrapResponse(payload: Uint8Array): InitialMemberResponse | undefined {
-  const parsed = parsedJson(payload, BOOTSTRAP_RESPONSE);
+  const parsed = tryParseJsonMessage(payload, BOOTSTRAP_RESPONSE);
   if (parsed === undefined) return undefined;
   const { hasInitialBackup } = parsed;
   if (parsed.state === "empty") {

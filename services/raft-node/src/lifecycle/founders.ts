@@ -3,7 +3,7 @@ import type { QueriedInitialMember, InitialMemberResponse } from "@quorate/lifec
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/founding-subject";
-import { decodeBootstrapResponse, encodeBootstrapResponse, QUESTION } from "./founder-answer";
+import { decodeBootstrapResponse, encodeBootstrapResponse, BOOTSTRAP_QUERY } from "./founder-answer";
 
 export interface BootstrapPeersOptions {
   readonly self: bigint;
@@ -35,7 +35,7 @@ export class BootstrapPeers implements Disposable {
     this.#subscription = serveBootstrapSubject(
       dependencies,
       options.self,
-      ["founders", QUESTION],
+      ["founders", BOOTSTRAP_QUERY],
       (question, respond) => {
         respond(encodeBootstrapResponse(options.currentResponse()));
         const kind = question.hasBegun ? "begun" : "empty";

@@ -7,7 +7,7 @@ import { readRecord, RECORD_FILE } from "@quorate/member-folder";
 const CHECK_EVERY_MS = 2000;
 
 /** The directories that a member has quarantined with writes that its cluster lacks. They are reported until an operator removes them. */
-export class KeptDirectories {
+export class QuarantinedDirectories {
   #quarantined: readonly KeptWrites[];
   #nextCheckAt = -Infinity;
 

@@ -9,11 +9,11 @@
  */
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
-import { LOGGED_START, withStart, type LoggedStart } from "@quorate/backup";
+import { LOGGED_START, appendStart, type LoggedStart } from "@quorate/backup";
 import { replaceFileAsync } from "@quorate/files";
 import type { LogEnd } from "@quorate/lineage";
 import { ANCHOR_FILE } from "@quorate/member-folder";
-import { tryReadJsonFile, storedJson } from "@quorate/storage";
+import { tryReadJsonFile, formatStoredJson } from "@quorate/storage";
 import * as z from "zod";
 
 const FILE = "log-times.json";
@@ -68,11 +68,11 @@ export async function recordStart(
 ): Promise<readonly LoggedStart[]> {
   const { times: earlier = [], starts: others = [] } = readFile(nodeDir, directoryId) ?? {};
   const times = by === undefined ? earlier : withLogTime(earlier, { term, index: start.index }, by);
-  const starts = withStart(others, start);
+  const starts = appendStart(others, start);
   // A member with a full disk must still start. Its writes then count as later than they were.
   await replaceFileAsync(
     join(nodeDir, FILE),
-    storedJson(LOG_TIMES_JSON, { directoryId, times, starts }),
+    formatStoredJson(LOG_TIMES_JSON, { directoryId, times, starts }),
   ).catch(() => undefined);
   return starts;
 }

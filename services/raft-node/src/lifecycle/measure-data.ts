@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { maxOf } from "@quorate/base";
-import type { OwnData, Voter, QueryResponses, Question } from "@quorate/lifecycle";
-import { SCRATCH, LOG_DIRECTORY } from "@quorate/member-folder";
+import type { OwnData, Voter, QueryResponses, HostQuery } from "@quorate/lifecycle";
+import { SCRATCH_DIRECTORY, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote, roleIn } from "@quorate/quorum";
 import type { LogStart } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
@@ -18,10 +18,10 @@ export const LOG_START = { term: 0, index: 0 };
 /** Measures the data of a member that doesn't run, without changing them. */
 export async function measureOwnData(
   path: string,
-  { fromIndex, fork }: Pick<Extract<Question, { about: "ownData" }>, "fromIndex" | "fork">,
+  { fromIndex, fork }: Pick<Extract<HostQuery, { about: "ownData" }>, "fromIndex" | "fork">,
 ): Promise<OwnData | "unreadable"> {
   try {
-    await using copy = await openMemberCopy(path, join(path, SCRATCH), {
+    await using copy = await openMemberCopy(path, join(path, SCRATCH_DIRECTORY), {
       fromIndex,
       fork: fork ?? LOG_START,
     });
@@ -93,7 +93,7 @@ export function toLogOwnerAndEnd(start: LogStart): Exclude<QueryResponses["log"]
 }
 
 /** Returns the voters that the data of a stopped member list. Corruption is left to the start, which reports it. */
-export async function storedVoters(path: string): Promise<Voter[]> {
+export async function readStoredVoters(path: string): Promise<Voter[]> {
   try {
     const { members, configuration } = await readIdentityFromDatabases(path);
     return members

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { MemberReport } from "@quorate/lifecycle";
 import { requestOnce } from "@quorate/transport";
-import { decodeLeaderNotice, decodeNodeStatus, encodeNodeQuestion, type NodeStatus } from "@quorate/wire";
+import { decodeLeaderNotice, decodeNodeStatus, encodeNodeQuery, type NodeStatus } from "@quorate/wire";
 import type { PeerAccess } from "../healing/ask-leader";
 
 type BrokerAccess = Pick<PeerAccess, "transport" | "subjects">;
@@ -25,7 +25,7 @@ export async function queryNodeStatus(
   member: bigint,
   { transport, subjects }: BrokerAccess,
 ): Promise<NodeStatus | undefined> {
-  const question = encodeNodeQuestion({ kind: "status" });
+  const question = encodeNodeQuery({ kind: "status" });
   const status = await requestOnce(transport, subjects.node(member, "status"), question, RESPONSE_TIMEOUT_MS);
   return status && decodeNodeStatus(status);
 }

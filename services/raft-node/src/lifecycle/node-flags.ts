@@ -1,16 +1,16 @@
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Flags, Run } from "@quorate/lifecycle";
-import { foundedClusterId } from "@quorate/member-folder";
+import { bootstrapClusterId } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
-import type { GivenNodeOptions, NodeOptions } from "../options";
+import type { ParsedNodeOptions, NodeOptions } from "../options";
 
 /** How long the only initial member waits for other members before it bootstraps, with `--auto-heal`. No operator watches such a start, so members that joined later get time to appear. */
 const SOLE_MEMBER_WAIT_MS = 3500;
 
 /** Returns the options of a raft-node in the terms of the lifecycle. A member adds what concerns its broker. */
-export function toLifecycleFlags(options: GivenNodeOptions): Flags {
+export function toLifecycleFlags(options: ParsedNodeOptions): Flags {
   const { name, cluster, peerUrls, givenIds, autoHeal, forceNewCluster, mustJoin, requestedRole } = options;
   const { initialCluster: initialMembers, initialClusterWithout: without = [] } = options;
   const { backupTarget, ignoreBackupsUntil } = options;
@@ -18,16 +18,16 @@ export function toLifecycleFlags(options: GivenNodeOptions): Flags {
   return {
     name,
     cluster,
-    givenIds,
+    explicitIds: givenIds,
     initialMembers,
     autoHeal,
     forceNewCluster,
     mustJoin,
     requestedRole,
-    givenCluster: cluster,
-    givenPeers: [],
+    explicitCluster: cluster,
+    seedPeerUrls: [],
     hasOwnBroker: false,
-    callWaitMs: autoHeal && givenIds === undefined && initialMembers.length === 1 ? SOLE_MEMBER_WAIT_MS : 0,
+    incomingWaitMs: autoHeal && givenIds === undefined && initialMembers.length === 1 ? SOLE_MEMBER_WAIT_MS : 0,
     isSeparateNode: options.isInMember !== true,
     peerUrls: givenIds === undefined ? peerUrls : [],
     whenEmpty: interpretEmptyDirectory(options),
@@ -37,7 +37,7 @@ export function toLifecycleFlags(options: GivenNodeOptions): Flags {
     backupTarget: restoresFromTarget(options) ? undefined : backupTarget,
     ignoreBackupsUntil: ignoreBackupsUntil === undefined ? undefined : Date.parse(ignoreBackupsUntil),
     joinWaitMs: options.brokerWaitMs,
-    deriveClusterId: (directories) => givenIds?.clusterId ?? foundedClusterId(ids, directories),
+    deriveClusterId: (directories) => givenIds?.clusterId ?? bootstrapClusterId(ids, directories),
     brokerClusterName: (clusterName) => clusterName,
   };
 }
@@ -46,7 +46,7 @@ export function toLifecycleFlags(options: GivenNodeOptions): Flags {
 export function restoresFromTarget({
   initialBackupFrom: from,
   backupTarget: target,
-}: Pick<GivenNodeOptions, "initialBackupFrom" | "backupTarget">): boolean {
+}: Pick<ParsedNodeOptions, "initialBackupFrom" | "backupTarget">): boolean {
   return from !== undefined && target !== undefined && canonicalStoreAddress(from) === canonicalStoreAddress(target);
 }
 
@@ -60,7 +60,7 @@ function canonicalStoreAddress(address: string): string {
 }
 
 /** Returns the options of the raft-node, as the lifecycle has decided them. */
-export function decidedOptions(options: GivenNodeOptions, { identity, lineage, data }: Run): NodeOptions {
+export function resolveNodeOptions(options: ParsedNodeOptions, { identity, lineage, data }: Run): NodeOptions {
   const { clusterId, origin } = identity;
   const memberId = identity.memberId as MemberId;
   const isInitialMember = origin === "founder" && options.initialCluster.some(({ id }) => id === memberId);
@@ -78,7 +78,7 @@ export function decidedOptions(options: GivenNodeOptions, { identity, lineage, d
 }
 
 /** Returns what an empty data directory means under these options. "existing" is etcd's word for a member that was just added. Together with `--member-id` it means a member that has run before. */
-function interpretEmptyDirectory({ initialClusterState: state, givenIds }: GivenNodeOptions): Flags["whenEmpty"] {
+function interpretEmptyDirectory({ initialClusterState: state, givenIds }: ParsedNodeOptions): Flags["whenEmpty"] {
   if (state === "new") return "found";
   return state === "existing" && givenIds !== undefined ? "lost" : "added";
 }

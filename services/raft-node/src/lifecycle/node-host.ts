@@ -11,9 +11,9 @@ import {
   type Flags,
   type DiskState,
   type MemberRecord,
-  type Network,
+  type BrokerNetwork,
   type QuarantinedPart,
-  type Question,
+  type HostQuery,
   type Run,
   type Step,
   type TakeoverOutcome,
@@ -22,16 +22,16 @@ import {
 } from "@quorate/lifecycle";
 import {
   readAnchor,
-  hasBegun,
-  isPlacingData,
+  hasActiveLog,
+  isInstallingStagedData,
   installStagedData,
   readNodeDirectory,
-  STAGED_DATA,
+  STAGED_DATA_DIRECTORY,
   SUCCESSION_FILE,
   recoverMember,
   readRecord,
   writeRecord,
-  hindranceOnDisk,
+  reasonNotToQuarantine,
   quarantineData,
 } from "@quorate/member-folder";
 import type { MemberId } from "@quorate/raft";
@@ -42,19 +42,19 @@ import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects } from "@quorate/wire";
 import { queryRunHistory, queryKnownLeader, collectNotices, type PeerAccess } from "../healing/ask-leader";
 import type { Applicant } from "../healing/heal-messages";
-import { shownPeerUrls, type GivenNodeOptions } from "../options";
+import { peerUrlsForMemberList, type ParsedNodeOptions } from "../options";
 import { connectToBroker } from "../startup/connect-to-broker";
 import { lockMemberId } from "../startup/member-claim";
 import { initialBackupLocation, stageInitialBackup } from "../startup/restore/initial-backup";
-import { judgeInitialBackup } from "../startup/restore/later-backups";
+import { checkInitialBackup } from "../startup/restore/later-backups";
 import { recoverInPlace } from "./recover-in-place";
 import { BootstrapPeers } from "./founders";
-import { measureOwnData, storedVoters, readLogEnd } from "./measure-data";
+import { measureOwnData, readStoredVoters, readLogEnd } from "./measure-data";
 import { queryMemberReports } from "./member-reports";
 import { toLifecycleFlags, restoresFromTarget } from "./node-flags";
 import { runLifecycle, StartRefusedError, type LifecycleHost } from "./run-lifecycle";
-import { existsSoon } from "./survey-file";
-import { TargetLookout, useTargetVariables } from "./target-lookout";
+import { existsAsync } from "./survey-file";
+import { BackupTargetLister, useTargetVariables } from "./target-lookout";
 
 export interface NodeHostDependencies {
   readonly logger: Logger;
@@ -67,21 +67,21 @@ const LOCK_WAIT_MS_MAX = 30_000;
 
 /** Performs the steps of `runLifecycle`: reads and changes the raft-node's directory, and queries the other raft-nodes. `quorate member` extends this class with its broker, and with the parent data directory, which may have been etcd's. */
 export class NodeHost implements LifecycleHost, AsyncDisposable {
-  network: Network | undefined;
-  readonly #options: GivenNodeOptions;
+  network: BrokerNetwork | undefined;
+  readonly #options: ParsedNodeOptions;
   readonly #dependencies: NodeHostDependencies;
   /** The broker connections, by the member id under which they have logged in. */
   readonly #connections = new Map<bigint | undefined, PeerAccess>();
   #bootstrapPeers: BootstrapPeers | undefined;
-  #backupTargetLister: TargetLookout | undefined;
+  #backupTargetLister: BackupTargetLister | undefined;
   #initialBackup: QueryResponses["initialBackup"] | undefined;
 
-  constructor(options: GivenNodeOptions, dependencies: NodeHostDependencies) {
+  constructor(options: ParsedNodeOptions, dependencies: NodeHostDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
   }
 
-  get options(): GivenNodeOptions {
+  get options(): ParsedNodeOptions {
     return this.#options;
   }
 
@@ -95,7 +95,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     try {
       return await runLifecycle(this, { logger: this.#dependencies.logger, clock: systemClock });
     } catch (error) {
-      const { isSeparateNode, givenIds, initialMembers, name } = this.flags();
+      const { isSeparateNode, explicitIds: givenIds, initialMembers, name } = this.flags();
       const id = givenIds?.memberId ?? initialMembers.find((initialMember) => initialMember.name === name)?.id;
       const access = this.#connections.get(undefined);
       if (error instanceof StartRefusedError && isSeparateNode && access !== undefined && id !== undefined)
@@ -108,7 +108,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   /** Records that the member runs, so that missing data count as lost from now on. Ids from the flags are not stored. */
   async recordRunning({ identity }: Run): Promise<void> {
-    const { givenIds, peerUrls } = this.flags();
+    const { explicitIds: givenIds, peerUrls } = this.flags();
     if (givenIds !== undefined) return;
     await this.write(markRunning(this.record(), identity, peerUrls));
   }
@@ -118,12 +118,12 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   /** The value of `--data-dir`. */
-  get givenDir(): string {
+  get dataDirOption(): string {
     return this.options.dataDir;
   }
 
   hasRecoveryIntent(): Promise<boolean> {
-    return existsSoon(join(this.options.dataDir, SUCCESSION_FILE));
+    return existsAsync(join(this.options.dataDir, SUCCESSION_FILE));
   }
 
   readDirectory(): DiskState {
@@ -136,7 +136,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return { directoryId: randomUUID(), memberId: id() | 1n, clusterId: { renamed: id(), separated: id() } };
   }
 
-  async query(question: Question): Promise<Partial<QueryResponses>> {
+  async query(question: HostQuery): Promise<Partial<QueryResponses>> {
     const { dataDir, autoHealLimit: perHourMax } = this.options;
     switch (question.about) {
       case "founders":
@@ -144,7 +144,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       case "notices":
         return { notices: await collectNotices(await this.#connectionFor(undefined)) };
       case "past":
-        return { past: await queryRunHistory(question, await this.#connectionFor(undefined)) };
+        return { runHistory: await queryRunHistory(question, await this.#connectionFor(undefined)) };
       case "admission":
       case "dryRun": {
         const { about, leader, request } = question;
@@ -163,22 +163,22 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       case "log":
         return { log: await readLogEnd(dataDir) };
       case "voters":
-        return { voters: await storedVoters(dataDir) };
+        return { voters: await readStoredVoters(dataDir) };
       case "room":
         return {
-          room: { hindrance: hindranceOnDisk(dataDir, question.part, { perHourMax, now: Date.now() }) },
+          diskSpace: { problem: reasonNotToQuarantine(dataDir, question.part, { perHourMax, now: Date.now() }) },
         };
       case "reports":
-        return { reports: await queryMemberReports(await this.#connectionFor(undefined), question.known) };
+        return { reports: await queryMemberReports(await this.#connectionFor(undefined), question.requiredIds) };
       case "backups": {
         const { backupTarget: target = "", cluster } = this.flags();
-        this.#backupTargetLister ??= new TargetLookout({ target, cluster }, systemClock);
-        return { backups: await this.#backupTargetLister.look() };
+        this.#backupTargetLister ??= new BackupTargetLister({ target, cluster }, systemClock);
+        return { backups: await this.#backupTargetLister.poll() };
       }
       case "initialBackup": {
         using _variables = this.#useInitialBackupVariables();
         const warn = (text: string): void => this.#dependencies.logger.warn(text);
-        this.#initialBackup ??= await judgeInitialBackup(
+        this.#initialBackup ??= await checkInitialBackup(
           initialBackupLocation(this.options),
           this.flags(),
           warn,
@@ -202,7 +202,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
           path: await this.quarantine("data"),
         });
       case "initial-backup":
-        if (isPlacingData(dataDir) || (await this.stageBackup(join(dataDir, STAGED_DATA))))
+        if (isInstallingStagedData(dataDir) || (await this.stageBackup(join(dataDir, STAGED_DATA_DIRECTORY))))
           installStagedData(dataDir);
         return;
       case "recovery-by-restore":
@@ -212,7 +212,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   /** Only records the network: the flags name the brokers, and each query opens its connection when it needs it. */
-  connect(network: Network): Promise<void> {
+  connect(network: BrokerNetwork): Promise<void> {
     this.network = network;
     return Promise.resolve();
   }
@@ -226,7 +226,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   async write(record: MemberRecord): Promise<void> {
-    await this.store(record);
+    await this.storeRecord(record);
     if (record.agreement !== undefined) void this.#bootstrapPeers?.queryAll(); // lets the others know at once that this initial member has agreed
   }
 
@@ -265,18 +265,18 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   /** Restores `--initial-backup` into `directory`. @returns False if a volume with data has been mounted meanwhile. */
   protected async stageBackup(directory: string): Promise<boolean> {
-    const options = { ...this.options, givenPeers: this.flags().givenPeers };
+    const options = { ...this.options, seedPeerUrls: this.flags().seedPeerUrls };
     this.#backupTargetLister?.[Symbol.dispose]();
     using _variables = this.#useInitialBackupVariables();
     await stageInitialBackup(directory, options, this.record(), this.#dependencies.logger);
-    return !hasBegun(options.dataDir);
+    return !hasActiveLog(options.dataDir);
   }
 
   protected async finishInPlaceRecovery(dataDir: string): Promise<void> {
     const records = {
       nodeDir: dataDir,
       read: () => this.record(),
-      write: (record: MemberRecord) => this.store(record),
+      write: (record: MemberRecord) => this.storeRecord(record),
     };
     let outcome = await recoverInPlace(records);
     for (let ms = 0; outcome === "locked"; ms += RETRY_MS) {
@@ -298,7 +298,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     );
   }
 
-  protected store(record: MemberRecord): Promise<void> {
+  protected storeRecord(record: MemberRecord): Promise<void> {
     return Promise.resolve(writeRecord(this.options.dataDir, record));
   }
 
@@ -332,14 +332,14 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
 /** Returns this process as an applicant to the leader. */
 export function toApplicant(
-  options: Pick<GivenNodeOptions, "name" | "peerUrls" | "clientUrls" | "natsUrl" | "memberFiles">,
+  options: Pick<ParsedNodeOptions, "name" | "peerUrls" | "clientUrls" | "natsUrl" | "memberFiles">,
   { id, formerId, requestedRole, clusterId, committed }: AdmissionRequest,
 ): Applicant {
   const ids = { id: id as MemberId, formerId: formerId as MemberId | undefined, clusterId };
   return {
     ...ids,
     name: options.name,
-    peerUrls: shownPeerUrls(options),
+    peerUrls: peerUrlsForMemberList(options),
     clientUrls: options.clientUrls,
     wish: requestedRole,
     onlyAdds: options.memberFiles !== undefined,

@@ -1,6 +1,6 @@
 import { ACTIVE_RECORD, type MemberRecord } from "@quorate/lifecycle";
 import type { LogStorage } from "@quorate/storage";
-import { continueLog } from "./recover-in-place";
+import { applyRecoveryIntent } from "./recover-in-place";
 
 const [FORMER, NEW] = [8n, 0x19n];
 const FORK = { term: 2, index: 10, revision: 6 };
@@ -17,7 +17,7 @@ describe("a stored failover order without a revision", () => {
     const order = { lineage: LINEAGE, isSource: true };
     let record: MemberRecord = { ...ACTIVE_RECORD, recovery: { state: "applying", order, next: "none" } };
     const log = { start: { identity: { clusterId }, hardState: { term: 2 } } } as unknown as LogStorage;
-    const outcome = await continueLog(
+    const outcome = await applyRecoveryIntent(
       log,
       { read: () => record, write: (changed) => Promise.resolve(void (record = changed)) },
       {

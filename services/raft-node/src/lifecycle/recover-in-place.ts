@@ -1,13 +1,13 @@
 import { join } from "node:path";
 import {
-  afterRecovery,
+  recordAfterRecovery,
   findObstacle,
   storedRecoveryIntent,
   withoutRecoveryIntent,
   type QueryResponses,
   type Corruption,
   type RecoveryIntent,
-  type Obstacle,
+  type IntentObstacle,
 } from "@quorate/lifecycle";
 import {
   LOG_DIRECTORY,
@@ -26,7 +26,7 @@ import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-clust
 import { toLogOwnerAndEnd } from "./measure-data";
 
 /** The outcome of an in-place recovery. If `obstacle` is set, it says why the recovery intent was dropped. */
-export type InPlaceOutcome = { readonly intent: RecoveryIntent; readonly obstacle: Obstacle | undefined };
+export type InPlaceOutcome = { readonly intent: RecoveryIntent; readonly obstacle: IntentObstacle | undefined };
 
 /** The files beside the log and the record. The simulation keeps them in memory. */
 export interface InPlaceFiles {
@@ -53,7 +53,7 @@ export async function recoverInPlace(
   if (failure instanceof StorageLockedError) return "locked";
   // Corruption is left to the start, which reports it. After any other failure, such as a full disk, the recovery intent must stay.
   if (log === undefined && !isCorruption(failure)) throw failure;
-  return await continueLog(log, records, {
+  return await applyRecoveryIntent(log, records, {
     readIntent: () => readInPlaceIntent(nodeDir),
     removeIntent: () => removeInPlaceIntent(nodeDir),
     corruption: () => readNodeDirectory(nodeDir).corruption,
@@ -67,7 +67,7 @@ export async function recoverInPlace(
  *
  * @param log `undefined` if the log is corrupt.
  */
-export async function continueLog(
+export async function applyRecoveryIntent(
   log: LogStorage | undefined,
   records: Pick<DataDirectoryHandle, "read" | "write">,
   files: InPlaceFiles,
@@ -82,9 +82,9 @@ export async function continueLog(
   const obstacle = findObstacle(intent, { record, corruption: files.corruption() }, logEnd);
   if (log !== undefined && obstacle === undefined) {
     const plan = planInPlaceRecovery(log.start, intent, tokenKey);
-    if (plan !== undefined) log.refound(plan.identity, plan.write);
+    if (plan !== undefined) log.changeCluster(plan.identity, plan.write);
     files.reanchor(log, plan?.identity ?? log.start.identity, plan?.write.hardState ?? log.start.hardState);
-    record = afterRecovery(record, intent);
+    record = recordAfterRecovery(record, intent);
     await records.write(record);
   }
   if (storedIntent === undefined) files.removeIntent();

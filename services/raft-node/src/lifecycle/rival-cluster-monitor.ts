@@ -7,8 +7,8 @@ import {
   describeRefusal,
   fencedBy,
   seesPredecessor,
-  isUnledRestore,
-  knowsNoWrite,
+  isFreshRestore,
+  isUnusedSinceRecovery,
   mayBeClone,
   observeVoters,
   otherClusterText,
@@ -26,7 +26,7 @@ import {
   type Review,
   type ReviewInput,
   type SideReport,
-  type Surroundings,
+  type PeerGossip,
 } from "@quorate/lifecycle";
 import type { Lineage } from "@quorate/lineage";
 import { hasVote } from "@quorate/quorum";
@@ -37,10 +37,10 @@ import { BootstrapPeers } from "./founders";
 import { StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 
 /** What a running member needs of its host. */
-export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
+export interface RunningMemberHost extends Pick<LifecycleHost, "flags" | "write"> {
   record(): MemberRecord;
   /** The value of `--data-dir`. */
-  readonly givenDir: string;
+  readonly dataDirOption: string;
   /** Whether `quorate recover` has left a recovery intent. It is asynchronous because a hanging disk must not block the thread. */
   hasRecoveryIntent(): Promise<boolean>;
   /** Returns the brokers of other clusters that have recently tried to connect to this member's broker. */
@@ -55,13 +55,13 @@ export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
     connected?: readonly string[],
   ): Promise<Pick<ReviewInput["responses"], "serverInfos" | "callers" | "sideReports">>;
   /** Lets this member's broker connect to these peer URLs too. */
-  call?(peerUrls: readonly string[]): void;
+  connectToPeers?(peerUrls: readonly string[]): void;
   /** Tells the member at this peer URL that a clone of its cluster runs. */
   announceClone?(peerUrl: string): void;
   /** Whether a clone has announced itself recently. */
   isCalledByClone?(): boolean;
   /** Sends a report to the member of another cluster at this peer URL. */
-  tell?(peerUrl: string, report: SideReport): void;
+  sendSideReport?(peerUrl: string, report: SideReport): void;
 }
 
 export interface RivalClusterMonitorOptions {
@@ -71,7 +71,7 @@ export interface RivalClusterMonitorOptions {
 }
 
 export interface RivalClusterMonitorDependencies extends PeerAccess {
-  readonly host: WatchedHost;
+  readonly host: RunningMemberHost;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn" | "error">;
   /** Returns the member's status. Before the node runs, this is what it has read from its disk. */
@@ -86,7 +86,7 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
   /** Whether members that this one can't reach may have failed over. Default: no. */
   readonly mayBeReplaced?: () => boolean;
   /** Whether a restore has listed members that have not taken part yet. Default: no. */
-  readonly lacksRestored?: () => boolean;
+  readonly isMissingRestoredMembers?: () => boolean;
   /** Called when the process must restart and run its lifecycle again. */
   readonly restart: () => void;
   /** Called when the process must exit. The text is for the operator. */
@@ -143,7 +143,7 @@ export class RivalClusterMonitor implements Disposable {
     return this.#lastReview.otherCluster;
   }
 
-  get surroundings(): Surroundings & { readonly lineage: Lineage } {
+  get surroundings(): PeerGossip & { readonly lineage: Lineage } {
     return { ...buildPeerGossip(this.#writesAndRecord, this.#lastReview), lineage: this.#lineage };
   }
 
@@ -182,7 +182,7 @@ export class RivalClusterMonitor implements Disposable {
     // A peer whose machine is off makes probing the brokers slow, so they are probed only if another cluster has connected.
     const brokers = host.callers?.().length ? await host.probeBrokers?.(this.#peerUrls()) : undefined;
     const { refusal, restarts, changes = [] } = review(this.#reviewInput({ initialMembers, notices, ...brokers }));
-    if (refusal !== undefined) throw new StartRefusedError(refusal.reason, host.flags(), host.givenDir);
+    if (refusal !== undefined) throw new StartRefusedError(refusal.reason, host.flags(), host.dataDirOption);
     if (restarts !== true) return;
     await this.#store(changes);
     restart();
@@ -192,7 +192,7 @@ export class RivalClusterMonitor implements Disposable {
   /** Fences an unused successor for a moment if its predecessor still runs, and so may have kept serving. A single write of a client that knows the addresses of both would turn a recovery that cancels itself into a split brain. */
   async awaitPredecessor(): Promise<void> {
     const { host, clock } = this.dependencies;
-    if (!knowsNoWrite(this.#writesAndRecord)) return;
+    if (!isUnusedSinceRecovery(this.#writesAndRecord)) return;
     const brokers = await host.probeBrokers?.(this.#peerUrls());
     const notices = host.flags().hasOwnBroker ? [] : await collectNotices(this.dependencies);
     if (seesPredecessor(this.#reviewInput({ notices, ...brokers }))) this.#waitsUntil = clock.now() + PREDECESSOR_REPORT_WAIT_MS;
@@ -229,7 +229,7 @@ export class RivalClusterMonitor implements Disposable {
       !seesOtherCluster &&
       host.isCalledByClone?.() !== true &&
       this.dependencies.mayBeReplaced?.() !== true;
-    const isMissingRestoredMembers = this.dependencies.lacksRestored?.() === true;
+    const isMissingRestoredMembers = this.dependencies.isMissingRestoredMembers?.() === true;
     const isRoutine = isSteady && checkNumber > (isMissingRestoredMembers ? STARTUP_CHECKS_AFTER_RESTORE : STARTUP_CHECKS);
     if (isRoutine && checkNumber % CHECKS_PER_ROUTINE_PROBE !== 0) return;
     const shouldQueryVoters = clock.now() >= this.#nextLeaderlessLogAt;
@@ -250,29 +250,29 @@ export class RivalClusterMonitor implements Disposable {
   async #reviewAndAct(input: ReviewInput): Promise<void> {
     const { host, clock, logger, restart, refused } = this.dependencies;
     const result = review(input);
-    const { changes = [], restarts, refusal, otherCluster, meetsOtherBrokers, calls = [], tells } = result;
+    const { changes = [], restarts, refusal, otherCluster, seesOtherBrokers: meetsOtherBrokers, urlsToDial: calls = [], outgoingReport: tells } = result;
     const now = clock.now();
     this.#otherBrokersSeenSince = meetsOtherBrokers === true ? (this.#otherBrokersSeenSince ?? now) : undefined;
     await this.#store(changes);
     if (restarts === true || refusal !== undefined) {
       this[Symbol.dispose]();
-      return refusal ? refused(describeRefusal(refusal.reason, input.flags, host.givenDir).text) : restart();
+      return refusal ? refused(describeRefusal(refusal.reason, input.flags, host.dataDirOption).text) : restart();
     }
     const before = this.otherCluster;
     this.#lastReview = result;
-    for (const url of tells?.urls ?? []) host.tell?.(url, tells!.report);
+    for (const url of tells?.urls ?? []) host.sendSideReport?.(url, tells!.report);
     const waits =
       now < (this.#waitsUntil ?? 0) && otherCluster?.split === undefined && seesPredecessor(input);
     if (!waits) this.#waitsUntil = undefined;
     if (!this.isFenced) this.dependencies.release();
-    if (calls.length > 0) host.call?.(calls);
+    if (calls.length > 0) host.connectToPeers?.(calls);
     if (otherCluster?.twin === "original") host.announceClone?.(otherCluster.url);
     if (otherCluster === undefined || otherCluster.split !== before?.split) this.#nextOtherClusterLogAt = -Infinity;
     if (otherCluster === undefined || now < this.#nextOtherClusterLogAt) return;
     this.#nextOtherClusterLogAt = now + LOG_REPEAT_MS;
     logger.error(`TWO CLUSTERS: ${otherClusterText(otherCluster)}`, {
       other: otherCluster.url,
-      remedy: remedyText(remedyFor(otherCluster, { name: input.flags.name, dataDir: host.givenDir })),
+      remedy: remedyText(remedyFor(otherCluster, { name: input.flags.name, dataDir: host.dataDirOption })),
     });
   }
 
@@ -290,13 +290,13 @@ export class RivalClusterMonitor implements Disposable {
     this.#nextLeaderlessLogAt = clock.now() + LOG_REPEAT_MS;
     const { empty, unresponsive: silent, copies } = observeVoters(input);
     // The advice for a quorum loss is wrong here: empty members do bring the first majority.
-    if (isUnledRestore(input)) {
+    if (isFreshRestore(input)) {
       const remedy = remedyText({ kind: "start-after-restore", members: silent });
       if (this.otherCluster === undefined)
         logger.warn("this member was restored, and waits for a majority", { remedy });
       return;
     }
-    const location = { name: input.flags.name, dataDir: host.givenDir };
+    const location = { name: input.flags.name, dataDir: host.dataDirOption };
     this.quorumLoss = {
       kind: "restore-majority",
       at: location,
@@ -316,7 +316,7 @@ export class RivalClusterMonitor implements Disposable {
     logger.warn(
       unstarted?.text ?? "this member sees no leader: a majority of the voters must run with their data",
       {
-        data: copiesText([{ name: input.flags.name, copy: input.own }, ...copies]),
+        data: copiesText([{ name: input.flags.name, copy: input.ownStatus }, ...copies]),
         ...(empty.length > 0 && { emptyDisks: empty.join(", ") }),
         ...(silent.length > 0 && { noAnswer: silent.join(", ") }),
         remedy: unstarted?.remedy ?? remedyText(this.quorumLoss),
@@ -331,13 +331,13 @@ export class RivalClusterMonitor implements Disposable {
       responses: observed,
       flags: host.flags(),
       record: this.#record,
-      own: this.#ownCopyStatus(),
+      ownStatus: this.#ownCopyStatus(),
       lineage: this.#lineage,
       writes: this.dependencies.writes(),
       members: status().members,
-      isCalledByClone: host.isCalledByClone?.(),
+      isDialedByClone: host.isCalledByClone?.(),
       otherRestores: this.#lastReview.otherRestores,
-      metMs: clock.now() - (this.#otherBrokersSeenSince ?? clock.now()),
+      otherBrokersSeenMs: clock.now() - (this.#otherBrokersSeenSince ?? clock.now()),
     };
   }
 

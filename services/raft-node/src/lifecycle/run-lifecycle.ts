@@ -11,9 +11,9 @@ import {
   type Flags,
   type DiskState,
   type MemberRecord,
-  type Network,
+  type BrokerNetwork,
   type QuarantinedPart,
-  type Question,
+  type HostQuery,
   type RefusalDescription,
   type RefusalReason,
   type Run,
@@ -33,9 +33,9 @@ export interface LifecycleHost {
   /** Returns new random values, such as ids. `decide` is pure and can't generate them itself. */
   generateRandomValues(): RandomIds;
   /** Performs a query of `decide`. Returns an object with the response under the query's name. */
-  query(question: Question): Promise<Partial<QueryResponses>>;
+  query(question: HostQuery): Promise<Partial<QueryResponses>>;
   finish(work: UnfinishedWork): Promise<void>;
-  connect(network: Network): Promise<void>;
+  connect(network: BrokerNetwork): Promise<void>;
   /** The record is on disk when this resolves. */
   write(record: MemberRecord): Promise<void>;
   /** @returns The new path of the data. */
@@ -44,7 +44,7 @@ export interface LifecycleHost {
   /** Waits before the next step. It may return early if another initial member appears. */
   pause(wait: Wait): Promise<void>;
   /** The brokers of the last `connect`. `undefined` before, and after a step that had to stop the broker. */
-  readonly network: Network | undefined;
+  readonly network: BrokerNetwork | undefined;
 }
 
 /** A member can't start, and only a person can help. The text is for the operator. */
@@ -86,7 +86,7 @@ export async function runLifecycle(
   let takeover: StartInput["takeover"];
   let randomValues = host.generateRandomValues();
   let lastLogged = { line: "", at: -Infinity };
-  const logWait = ({ text, remedy, isUsual }: WaitDescription, elapsedMs: number): void => {
+  const logWait = ({ text, remedy, isExpected: isUsual }: WaitDescription, elapsedMs: number): void => {
     const isLong = elapsedMs >= QUIET_PERIOD_MS;
     if (isUsual === true && !isLong) return;
     // Advice such as `quorate recover` is wrong while the others only elect a leader.
@@ -105,7 +105,7 @@ export async function runLifecycle(
       directory,
       network: host.network,
       responses,
-      met: [...seenMemberNames],
+      seenMembers: [...seenMemberNames],
       takeover,
       elapsedMs,
       connectedMs: clock.now() - connectedAt,
@@ -113,7 +113,7 @@ export async function runLifecycle(
     });
     switch (step.kind) {
       case "ask":
-        responses = { ...responses, ...(await host.query(step.question)) };
+        responses = { ...responses, ...(await host.query(step.query)) };
         for (const { name } of responses.notices ?? []) seenMemberNames.add(name);
         break;
       case "write":

@@ -3,8 +3,8 @@ import { hexId } from "@quorate/base";
 import {
   lineageOf,
   copyFieldsFromRecord,
-  withName,
-  type FoundData,
+  withDisplayName,
+  type SurveyedCopy,
   type MemberRecord,
   type SurveyResponse,
 } from "@quorate/lifecycle";
@@ -13,7 +13,7 @@ import type { NodeStatus } from "@quorate/wire";
 import type { CopyContents } from "../startup/restore/member-copy";
 
 export type StoppedMemberSurvey = SurveyResponse & {
-  readonly copy: FoundData;
+  readonly copy: SurveyedCopy;
   readonly cluster: string;
   readonly memberId: bigint;
 };
@@ -27,9 +27,9 @@ export function surveyFromStatus(
   status: NodeStatus,
   record: MemberRecord,
   directory: string | undefined,
-): SurveyResponse & { readonly copy: FoundData } {
+): SurveyResponse & { readonly copy: SurveyedCopy } {
   const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
-  const members = status.members.map(withName);
+  const members = status.members.map(withDisplayName);
   const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
   const where = directory === undefined ? "running on another machine or directory" : `running in ${directory}`;
   const copy = {
@@ -59,7 +59,7 @@ export function surveyFromStatus(
 export function surveyFromCopy(
   copy: CopyContents,
   record: MemberRecord,
-  location: Pick<FoundData, "where" | "directory" | "writtenAt">,
+  location: Pick<SurveyedCopy, "where" | "directory" | "writtenAt">,
 ): StoppedMemberSurvey {
   const { identity, last, committed, position, membership } = copy;
   const { configuration } = membership;
@@ -77,7 +77,7 @@ export function surveyFromCopy(
     memberId: identity.memberId,
     cluster: identity.clusterName,
     members: membership.members.map((member) =>
-      withName({ ...member, role: roleIn(configuration, member.id), isStandby: isStandby(member) }),
+      withDisplayName({ ...member, role: roleIn(configuration, member.id), isStandby: isStandby(member) }),
     ),
     ...(configuration.outgoing.length > 0 && { joint: configuration }),
     witnessObjects: Object.values(pickWitnessKeys(configuration)),

@@ -27,7 +27,7 @@ export interface RunningSurvey {
 }
 
 /** Checks whether a path exists. It is asynchronous, so that a hanging disk doesn't block the thread. */
-export function existsSoon(path: string): Promise<boolean> {
+export function existsAsync(path: string): Promise<boolean> {
   return access(path).then(
     () => true,
     () => false,
@@ -35,7 +35,7 @@ export function existsSoon(path: string): Promise<boolean> {
 }
 
 export async function respondToSurvey(nodeDir: string, survey: () => Promise<RunningSurvey>): Promise<void> {
-  if (!(await existsSoon(join(nodeDir, REQUEST_FILE)))) return;
+  if (!(await existsAsync(join(nodeDir, REQUEST_FILE)))) return;
   const { statuses, ...rest } = await survey();
   const encoded = statuses.map((status) => Buffer.from(encodeNodeStatus(status)).toString("base64"));
   await replaceFileAsync(join(nodeDir, RESPONSE_FILE), JSON.stringify({ ...rest, statuses: encoded }));
@@ -54,8 +54,8 @@ export async function requestSurvey(nodeDir: string, withinMs: number): Promise<
   // Root may run this in a directory of another user, and must not follow a symbolic link.
   await writeFile(requestPath, "", { flag: "wx" });
   try {
-    for (let ms = 0; ms < withinMs && (await existsSoon(requestPath)); ms += POLL_MS) await pause(POLL_MS);
-    if (!(await existsSoon(responsePath))) return undefined;
+    for (let ms = 0; ms < withinMs && (await existsAsync(requestPath)); ms += POLL_MS) await pause(POLL_MS);
+    if (!(await existsAsync(responsePath))) return undefined;
     const { statuses, ...rest } = SURVEY.parse(JSON.parse(await readFile(responsePath, "utf8")));
     return { ...rest, statuses: statuses.map((text) => decodeNodeStatus(Buffer.from(text, "base64"))) };
   } finally {

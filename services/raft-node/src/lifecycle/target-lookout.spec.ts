@@ -2,14 +2,14 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock, type Clock } from "@quorate/base";
-import { TargetLookout, useTargetVariables } from "./target-lookout";
+import { BackupTargetLister, useTargetVariables } from "./target-lookout";
 
 describe("the look at the backup target", () => {
   let root: string;
   beforeEach(() => (root = mkdtempSync(join(tmpdir(), "target-"))));
   afterEach(() => rmSync(root, { recursive: true }));
   const look = (target: string, cluster = "prod") =>
-    new TargetLookout({ target, cluster }, systemClock).look();
+    new BackupTargetLister({ target, cluster }, systemClock).poll();
 
   it("finds the last backup of its own name without reading it", async () => {
     const id = "20260131t120000z-7-full-0123abcd";
@@ -35,8 +35,8 @@ describe("the look at the backup target", () => {
   it("doesn't wait for a listing that hangs, and begins no second one", async () => {
     const hurried: Clock = { now: () => 0, setTimer: (_ms, fire) => systemClock.setTimer(0, fire) };
     const list = jest.fn(() => new Promise<string[]>(() => undefined));
-    using lookout = new TargetLookout({ target: root, cluster: "prod" }, hurried, list);
-    for (const _round of [1, 2]) expect(await lookout.look()).toHaveProperty("kind", "unreadable");
+    using lookout = new BackupTargetLister({ target: root, cluster: "prod" }, hurried, list);
+    for (const _round of [1, 2]) expect(await lookout.poll()).toHaveProperty("kind", "unreadable");
     expect(list).toHaveBeenCalledTimes(1);
   });
 

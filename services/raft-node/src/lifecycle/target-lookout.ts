@@ -9,7 +9,7 @@ const LISTING_WAIT_MS = 2000;
 const LISTING_INTERVAL_MS = 2000;
 
 /** Lists `--backup-target` for an initial member without data. That needs no encryption key, because the id of a backup contains its time. */
-export class TargetLookout implements Disposable {
+export class BackupTargetLister implements Disposable {
   /** The result of the last listing that has ended. */
   last: QueryResponses["backups"] | undefined;
   #listing: Promise<void> | undefined;
@@ -22,7 +22,7 @@ export class TargetLookout implements Disposable {
     private readonly list: typeof listBackupIds = listBackupIds,
   ) {}
 
-  async look(): Promise<QueryResponses["backups"]> {
+  async poll(): Promise<QueryResponses["backups"]> {
     if (this.clock.now() >= this.#nextAt) this.#listing ??= this.#refresh();
     const timeout = Promise.withResolvers<void>();
     const timer = this.clock.setTimer(LISTING_WAIT_MS, timeout.resolve);

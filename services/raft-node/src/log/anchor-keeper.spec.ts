@@ -3,7 +3,7 @@ import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import { MemoryAnchorDisk } from "../../../../libs/storage/testing/memory-anchor";
 import { MemoryLogDisk, MemoryLogStorage } from "../../../../libs/storage/testing/memory-log-storage";
 import { type AnchorRecord, type LogWrite, SlottedAnchor } from "@quorate/storage";
-import { AnchorKeeper } from "./anchor-keeper";
+import { AnchorWriter } from "./anchor-keeper";
 
 const SELF = 0xa1n as MemberId;
 const OTHER = 0xa2n as MemberId;
@@ -33,19 +33,19 @@ function build(options: { readonly strict?: boolean; readonly promisedIndex?: nu
   });
   const disk = new MemoryAnchorDisk();
   const time = new VirtualTime();
-  const keeper = new AnchorKeeper(
+  const keeper = new AnchorWriter(
     { lagMsMax: 100, lagEntriesMax: 5, strict: options.strict ?? false },
     { anchor: SlottedAnchor.open(disk), storage, clock: time },
   );
   const { promisedIndex } = options;
   const at = { term: 1 as Term, index: promisedIndex as LogIndex };
   const promised = promisedIndex === undefined ? undefined : { at, chain: 77 };
-  keeper.begin({ incarnation: 7, term: 1 as Term, vote: undefined, promised });
+  keeper.begin({ incarnation: 7, term: 1 as Term, vote: undefined, repairTarget: promised });
   const sync = (...writes: LogWrite[]): void => {
     storage.append(writes);
     keeper.synced(writes);
   };
-  return { keeper, storage, time, sync, found: (): AnchorRecord => SlottedAnchor.open(disk).found! };
+  return { keeper, storage, time, sync, found: (): AnchorRecord => SlottedAnchor.open(disk).recordAtOpen! };
 }
 
 describe("AnchorKeeper", () => {
@@ -146,7 +146,7 @@ describe("AnchorKeeper", () => {
   it("writes at once if entries turn out to be lost while the member runs", () => {
     const { keeper, sync, found } = build();
     sync(write(entries(1, 2)));
-    keeper.promise({ term: 1 as Term, index: 4 as LogIndex });
+    keeper.recordLoss({ term: 1 as Term, index: 4 as LogIndex });
     expect(found()).toMatchObject({ last: { term: 1, index: 4 }, chain: undefined });
 
     sync(write(entries(3, 4)));

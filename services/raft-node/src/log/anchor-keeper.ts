@@ -1,9 +1,9 @@
 import { invariant, type Clock, type Timer } from "@quorate/base";
 import { isAtLeastAsUpToDate, type EntryId, type MemberId, type Term } from "@quorate/raft";
 import type { Anchor, LogPosition, LogStorage, LogWrite } from "@quorate/storage";
-import type { AnchorBeginning } from "../messages/log-writer-messages";
+import type { InitialAnchor } from "../messages/log-writer-messages";
 
-export interface AnchorKeeperOptions {
+export interface AnchorWriterOptions {
   /** How far the anchor may lag behind the log, in milliseconds and in entries. It is written when either limit is reached. */
   readonly lagMsMax: number;
   readonly lagEntriesMax: number;
@@ -16,17 +16,17 @@ export interface AnchorKeeperOptions {
  * it before any other member is told. In repair mode it keeps naming the lost entries, so that this mode survives a
  * restart.
  */
-export class AnchorKeeper {
-  #initial: AnchorBeginning | undefined;
+export class AnchorWriter {
+  #initial: InitialAnchor | undefined;
   #term = 0 as Term;
   #vote: MemberId | undefined;
-  #repairTarget: AnchorBeginning["promised"];
+  #repairTarget: InitialAnchor["repairTarget"];
   /** Entries and truncations since the last write of the anchor. */
   #lag = 0;
   #timer: Timer | undefined;
 
   constructor(
-    private readonly options: AnchorKeeperOptions,
+    private readonly options: AnchorWriterOptions,
     private readonly dependencies: {
       readonly anchor: Anchor;
       readonly storage: Pick<LogStorage, "start" | "last" | "markAnchored">;
@@ -35,12 +35,12 @@ export class AnchorKeeper {
   ) {}
 
   /** Must be called once, before the first write and the first response. */
-  begin(beginning: AnchorBeginning): void {
+  begin(beginning: InitialAnchor): void {
     const { storage } = this.dependencies;
     this.#initial = beginning;
     this.#term = beginning.term;
     this.#vote = beginning.vote;
-    this.#repairTarget = beginning.promised;
+    this.#repairTarget = beginning.repairTarget;
     this.#write();
     // A log that has lost a start has too low an incarnation from then on. Then both slots get the right number, so that the loss of one slot repeats no incarnation.
     if (beginning.incarnation > storage.start.incarnation) this.#write();
@@ -48,7 +48,7 @@ export class AnchorKeeper {
   }
 
   /** Records that the log has lost entries up to `at`. The anchor keeps naming that entry until it is back. */
-  promise(at: EntryId): void {
+  recordLoss(at: EntryId): void {
     this.#repairTarget = { at, chain: undefined };
     this.#write();
   }
@@ -98,7 +98,7 @@ export class AnchorKeeper {
     anchor.write({ clusterId, memberId, incarnation, term: this.#term, vote: this.#vote, last: at, chain });
   }
 
-  #position(last: LogPosition): NonNullable<AnchorBeginning["promised"]> {
+  #position(last: LogPosition): NonNullable<InitialAnchor["repairTarget"]> {
     if (this.#repairTarget !== undefined && isAtLeastAsUpToDate(last.at, this.#repairTarget.at)) this.#repairTarget = undefined;
     return this.#repairTarget ?? last;
   }

@@ -1,7 +1,7 @@
 import type { Anchor, AnchorRecord, LogPosition, LogStart, LogStorage } from "@quorate/storage";
 
 /** The anchor found beside a log. */
-export interface AnchorFindings {
+export interface AnchorLookup {
   readonly record: AnchorRecord | undefined;
   /** How many of its two slots are corrupt. */
   readonly corruptSlots: number;
@@ -14,8 +14,8 @@ export interface AnchorFindings {
  *
  * @throws {StorageCorruptionError} that entry is corrupt.
  */
-export function anchorFindings(anchor: Anchor, log: Pick<LogStorage, "start" | "read">): AnchorFindings {
-  const { found: record, corruptSlots } = anchor;
+export function lookUpAnchor(anchor: Anchor, log: Pick<LogStorage, "start" | "read">): AnchorLookup {
+  const { recordAtOpen: record, corruptSlots } = anchor;
   if (record === undefined) return { record, corruptSlots, inLog: undefined };
   const { compacted, compactedChain } = log.start;
   const { index } = record.last;

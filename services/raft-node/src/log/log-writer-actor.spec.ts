@@ -3,7 +3,7 @@ import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import { MemoryAnchorDisk } from "../../../../libs/storage/testing/memory-anchor";
 import { MemoryLogDisk, MemoryLogStorage } from "../../../../libs/storage/testing/memory-log-storage";
 import { StorageWriteError, type LogStorage, type LogWrite, SlottedAnchor } from "@quorate/storage";
-import { AnchorKeeper } from "./anchor-keeper";
+import { AnchorWriter } from "./anchor-keeper";
 import { LogWriterActor } from "./log-writer-actor";
 import type { LogWriterBegun, LogWriterReport } from "../messages/log-writer-messages";
 
@@ -48,14 +48,14 @@ function build() {
       memory.append(writes);
     },
     compact: (...args) => memory.compact(...args),
-    refound: (...args) => memory.refound(...args),
+    changeCluster: (...args) => memory.changeCluster(...args),
     read: (from, to, bytesMax) => memory.read(from, to, bytesMax),
     [Symbol.asyncDispose]: () => memory[Symbol.asyncDispose](),
   };
   const reports: (LogWriterReport | LogWriterBegun)[] = [];
   const time = new VirtualTime();
   const kept = SlottedAnchor.open(new MemoryAnchorDisk());
-  const anchor = new AnchorKeeper(ANCHOR_OPTIONS, { anchor: kept, storage, clock: time });
+  const anchor = new AnchorWriter(ANCHOR_OPTIONS, { anchor: kept, storage, clock: time });
   const actor = new LogWriterActor(OPTIONS, {
     storage,
     anchor,
@@ -63,7 +63,7 @@ function build() {
     clock: time,
   });
   const { hardState } = storage.start;
-  actor.receive({ kind: "begin", incarnation: 1, hardState, promised: undefined });
+  actor.receive({ kind: "begin", incarnation: 1, hardState, repairTarget: undefined });
   expect(reports.splice(0)).toEqual([{ kind: "begun" }]);
   return { actor, reports, time, disk, syncs: () => syncs };
 }
@@ -138,7 +138,7 @@ describe("LogWriterActor", () => {
     const anchor = SlottedAnchor.open(new MemoryAnchorDisk());
     const actor = new LogWriterActor(OPTIONS, {
       storage: failing,
-      anchor: new AnchorKeeper(ANCHOR_OPTIONS, { anchor, storage: failing, clock }),
+      anchor: new AnchorWriter(ANCHOR_OPTIONS, { anchor, storage: failing, clock }),
       reports: { tell: (report) => reports.push(report) },
       clock,
     });

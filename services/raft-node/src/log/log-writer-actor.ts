@@ -1,7 +1,7 @@
 import { type Actor, type ActorRef, assertNever, type Clock } from "@quorate/base";
 import type { LogIndex } from "@quorate/raft";
 import type { LogStorage, LogWrite } from "@quorate/storage";
-import type { AnchorKeeper } from "./anchor-keeper";
+import type { AnchorWriter } from "./anchor-keeper";
 import type { ThreadMeters } from "../meters/thread-meters";
 import { LogPass, Scrub } from "../disk/scrub";
 import type {
@@ -36,7 +36,7 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
     private readonly options: LogWriterOptions,
     private readonly dependencies: {
       readonly storage: LogStorage;
-      readonly anchor: AnchorKeeper;
+      readonly anchor: AnchorWriter;
       readonly reports: ActorRef<LogWriterReport | LogWriterBegun>;
       readonly clock: Clock;
       /** Collects this thread's metrics. Default: none are collected. */
@@ -57,7 +57,7 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
       case "begin":
         return this.#begin(message);
       case "promise":
-        return this.dependencies.anchor.promise(message.at);
+        return this.dependencies.anchor.recordLoss(message.at);
       case "write":
         this.#writes.push(message.write);
         this.#lastId = message.id;

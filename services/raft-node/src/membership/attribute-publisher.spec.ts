@@ -1,7 +1,7 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
-import { UNFOUNDED, type Membership } from "@quorate/state-machine";
+import { EMPTY_MEMBERSHIP, type Membership } from "@quorate/state-machine";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { decodeMembershipChangeRequest, Subjects, type MembershipChangeRequest } from "@quorate/wire";
 import { AttributePublisher } from "./attribute-publisher";
@@ -16,7 +16,7 @@ const SELF = {
 };
 
 function membershipWith(members: Membership["members"]): Membership {
-  return { ...UNFOUNDED, founded: true, members };
+  return { ...EMPTY_MEMBERSHIP, isBootstrapped: true, members };
 }
 
 const UNSTARTED = membershipWith([{ ...SELF, name: "", clientUrls: [] }]);

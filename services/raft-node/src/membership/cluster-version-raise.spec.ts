@@ -1,12 +1,12 @@
 import type { MemberId, Role } from "@quorate/raft";
-import { UNFOUNDED, type Membership } from "@quorate/state-machine";
-import { ClusterVersionRaise } from "./cluster-version-raise";
+import { EMPTY_MEMBERSHIP, type Membership } from "@quorate/state-machine";
+import { ClusterVersionRaiser } from "./cluster-version-raise";
 import type { RaftMessage } from "../messages/raft-messages";
 
 const [SELF, VOTER, LEARNER] = [1n as MemberId, 2n as MemberId, 3n as MemberId];
 const MEMBERSHIP: Membership = {
-  ...UNFOUNDED,
-  founded: true,
+  ...EMPTY_MEMBERSHIP,
+  isBootstrapped: true,
   clusterVersion: 12,
   configuration: { incoming: [SELF, VOTER], outgoing: [], learners: [LEARNER] },
 };
@@ -16,7 +16,7 @@ function build(membership = MEMBERSHIP) {
   const heard = new Map<MemberId, number>();
   const responding = new Set<MemberId>([VOTER, LEARNER]);
   const status: { role: Role; established: boolean } = { role: "leader", established: true };
-  const raise = new ClusterVersionRaise(
+  const raise = new ClusterVersionRaiser(
     { memberId: SELF, clusterVersionMax: 14 },
     {
       raft: { tell: (message) => told.push(message) },
@@ -83,7 +83,7 @@ describe("ClusterVersionRaise", () => {
     status.role = "follower";
     status.established = true;
     expect(raised()).toBeUndefined();
-    const unfounded = build(UNFOUNDED);
+    const unfounded = build(EMPTY_MEMBERSHIP);
     expect(unfounded.raised()).toBeUndefined();
   });
 

@@ -18,7 +18,7 @@ interface LeaderStatus extends Pick<RaftStatus, "role" | "established"> {
  *
  * A member that was added but has never started doesn't count. It might as well have been added after the raise.
  */
-export class ClusterVersionRaise {
+export class ClusterVersionRaiser {
   #membership: Membership;
 
   constructor(

@@ -19,15 +19,15 @@ describe("RemovalHandshake", () => {
     const { handshake, asked, reasons } = build();
     handshake.configurationApplied(without, true);
     expect(asked.splice(0)).toEqual([2n, 3n, 4n]);
-    handshake.told(id(2));
-    handshake.told(id(2));
-    handshake.told(id(5)); // a learner has no vote
+    handshake.confirm(id(2));
+    handshake.confirm(id(2));
+    handshake.confirm(id(5)); // a learner has no vote
     expect(reasons).toEqual([]);
     handshake.tick();
     expect(asked.splice(0)).toEqual([3n, 4n]);
-    handshake.told(id(4));
+    handshake.confirm(id(4));
     expect(reasons).toHaveLength(1);
-    handshake.told(id(3));
+    handshake.confirm(id(3));
     handshake.tick();
     expect(reasons).toHaveLength(1);
     expect(asked).toEqual([]);
@@ -43,9 +43,9 @@ describe("RemovalHandshake", () => {
   it("retires when a majority says so, even if it missed its own removal", () => {
     const { handshake, reasons } = build();
     handshake.configurationApplied({ ...without, incoming: [1, 2, 3].map(id) }, false);
-    handshake.told(id(2));
+    handshake.confirm(id(2));
     expect(reasons).toEqual([]);
-    handshake.told(id(3));
+    handshake.confirm(id(3));
     expect(reasons).toHaveLength(1);
   });
 });

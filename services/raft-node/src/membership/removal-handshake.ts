@@ -34,7 +34,7 @@ export class RemovalHandshake {
   }
 
   /** Records that the member `by` has applied the removal of this member. */
-  told(by: MemberId): void {
+  confirm(by: MemberId): void {
     this.#confirmedBy.add(by);
     const confirmed = this.#voters.filter((id) => this.#confirmedBy.has(id)).length;
     if (this.#retired || !isMajority(confirmed, this.#voters.length)) return;

@@ -1,11 +1,11 @@
 import { VirtualTime } from "@quorate/base";
-import type { Verdict } from "@quorate/lifecycle";
+import type { AdmissionVerdict } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { ScaleIn, type ScaleInDependencies } from "./scale-in";
 
 const NAMES = ["db-0", "db-1", "db-2", "db-3", "db-4", "other-7", "db"];
-const GRANTED: Verdict = { kind: "granted", clusterId: 1n };
-const WAIT: Verdict = { kind: "wait", why: "no majority would be left" };
+const GRANTED: AdmissionVerdict = { kind: "granted", clusterId: 1n };
+const WAIT: AdmissionVerdict = { kind: "wait", why: "no majority would be left" };
 const id = (at: number): MemberId => BigInt(at + 1) as MemberId;
 const filesOf = (count: number) => async () => NAMES.slice(0, count).map((name) => `${name}.yaml`);
 const scale = (replicas: number) => async () => replicas;

@@ -1,5 +1,5 @@
 import { messageOf, pause, type Clock } from "@quorate/base";
-import type { Verdict } from "@quorate/lifecycle";
+import type { AdmissionVerdict } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/telemetry";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { parsePodName } from "./stateful-set";
@@ -13,7 +13,7 @@ export interface ScaleInDependencies {
   /** Asks Kubernetes how many pods the StatefulSet shall have. `undefined`: the member has no account there. */
   readonly replicas: (() => Promise<number>) | undefined;
   /** Asks the leader once. The leader removes no voter that the majority needs. */
-  readonly remove: (request: { readonly id: Member["id"]; readonly ifSilent: boolean }) => Promise<Verdict>;
+  readonly remove: (request: { readonly id: Member["id"]; readonly ifSilent: boolean }) => Promise<AdmissionVerdict>;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn">;
 }

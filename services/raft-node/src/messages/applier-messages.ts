@@ -152,7 +152,7 @@ export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;
 export interface ResponsePartsMessage {
   readonly kind: "answer-parts";
   readonly id: bigint;
-  readonly wanted: number | undefined;
+  readonly wantedParts: number | undefined;
   /** Asks for the size of the response, even if no part is wanted. */
   readonly wantsSize?: true;
 }

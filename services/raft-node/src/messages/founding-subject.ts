@@ -4,7 +4,7 @@ import { jsonWithIds } from "@quorate/storage";
 import { requestOnce, type InboundMessage, type Subscription, type Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
-import { parsedJson } from "./parsed-json";
+import { tryParseJsonMessage } from "./parsed-json";
 
 type Protocol = "founders" | "healing" | "sites" | "witness" | "handover";
 type BrokerAccess = { readonly transport: Transport; readonly subjects: Subjects };
@@ -61,7 +61,7 @@ export async function requestOnBootstrapSubject<Decoded>(
 function subscribe(transport: Transport, subject: string): Dispatcher {
   const listeners = new Set<Listener>();
   const subscription = transport.subscribe(subject, (message) => {
-    const protocol = detectProtocol(parsedJson(message.payload, ANY_OBJECT) ?? {});
+    const protocol = detectProtocol(tryParseJsonMessage(message.payload, ANY_OBJECT) ?? {});
     for (const listener of listeners) if (listener.protocol === protocol) listener.receive(message);
   });
   return { listeners, unsubscribe: () => subscription.unsubscribe() };
@@ -80,5 +80,5 @@ function encode(content: object): Uint8Array {
 }
 
 function decode<T>(payload: Uint8Array, decoder: Decoder<T>): T | undefined {
-  return typeof decoder === "function" ? decoder(payload) : parsedJson(payload, decoder);
+  return typeof decoder === "function" ? decoder(payload) : tryParseJsonMessage(payload, decoder);
 }

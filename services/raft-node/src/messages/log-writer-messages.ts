@@ -11,16 +11,16 @@ export interface ScrubReport {
 }
 
 /** The first contents of the anchor, once this start of the member is allowed. */
-export interface AnchorBeginning {
+export interface InitialAnchor {
   readonly incarnation: number;
   readonly term: Term;
   readonly vote: MemberId | undefined;
   /** In repair mode: the entry that the log must hold again. Until then the anchor keeps naming it. */
-  readonly promised: { readonly at: EntryId; readonly chain: number | undefined } | undefined;
+  readonly repairTarget: { readonly at: EntryId; readonly chain: number | undefined } | undefined;
 }
 
 /** The first message. `hardState` is written to the log if it differs from the one there. */
-export interface LogWriterBegin extends Omit<AnchorBeginning, "term" | "vote"> {
+export interface LogWriterBegin extends Omit<InitialAnchor, "term" | "vote"> {
   readonly kind: "begin";
   readonly hardState: HardState;
 }

@@ -1,7 +1,7 @@
 import { encodeNodeResponse, type RefusalReason, type Result } from "@quorate/wire";
 import type { LeadershipView } from "./raft-messages";
 
-export function refusal(reason: RefusalReason, { term, leader }: LeadershipView): Uint8Array {
+export function encodeRefusalResponse(reason: RefusalReason, { term, leader }: LeadershipView): Uint8Array {
   return encodeNodeResponse({ kind: "refused", refusal: { reason, term, leader } });
 }
 
@@ -14,4 +14,4 @@ export function internalFailure(detail: string): Result {
 }
 
 /** The result for a request whose deadline has passed. The requester has given up by then, so the response only ends the bookkeeping. */
-export const TOO_LATE = internalFailure("not done in time");
+export const TIMED_OUT_RESULT = internalFailure("not done in time");

@@ -6,7 +6,7 @@ import type * as z from "zod";
  *
  * @returns `undefined` if the message is malformed.
  */
-export function parsedJson<T>(payload: Uint8Array, schema: z.ZodType<T>): T | undefined {
+export function tryParseJsonMessage<T>(payload: Uint8Array, schema: z.ZodType<T>): T | undefined {
   try {
     return schema.parse(JSON.parse(decodeUtf8(payload)));
   } catch {

@@ -130,7 +130,7 @@ export interface NodeView {
 }
 
 /** Returns the message with which this member itself proposes a membership change. `settled` is called once at most, and never if the outcome is not known here. */
-export function ownChange(
+export function ownMembershipChange(
   change: MembershipChange,
   settled: (isApplied: boolean, response: Uint8Array) => void,
 ): RaftMessage {

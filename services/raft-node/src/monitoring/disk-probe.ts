@@ -1,7 +1,7 @@
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "@quorate/base";
-import type { HealthVerdict } from "@quorate/http-server";
+import type { HealthResultCallback } from "@quorate/http-server";
 
 const PROBE_FILE = "disk-probe";
 /** A probe that takes longer than this means that the disk hangs. It is three default election timeouts, and a member with such a disk can't help to commit. */
@@ -12,7 +12,7 @@ const DISK_ERRORS = ["EIO", "EROFS"];
 /** Writes and syncs a byte when asked. An idle member touches its disk for nothing else, and would not notice that it hangs. */
 export class DiskProbe {
   /** The callbacks that wait for the running probe. A disk that hangs gets only one probe, because each blocks a thread of Node's pool. */
-  #waiting: HealthVerdict[] | undefined;
+  #waiting: HealthResultCallback[] | undefined;
   #hangs = false;
 
   constructor(
@@ -21,7 +21,7 @@ export class DiskProbe {
     private readonly write: (path: string) => Promise<void> = writeAndSync,
   ) {}
 
-  check(verdict: HealthVerdict): void {
+  check(verdict: HealthResultCallback): void {
     const hangMessage = `the disk has not synced a write within ${HANG_MS / 1000} s`;
     if (this.#hangs) return verdict(hangMessage);
     if (this.#waiting !== undefined) return void this.#waiting.push(verdict);

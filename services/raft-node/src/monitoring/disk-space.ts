@@ -1,5 +1,5 @@
 import { statfs } from "node:fs/promises";
-import { type Clock, type Timer, onBeat } from "@quorate/base";
+import { type Clock, type Timer, setAlignedTimer } from "@quorate/base";
 import type { MachineFacts } from "@quorate/inspection";
 
 const MEASURE_MS = 2000;
@@ -22,7 +22,7 @@ export class DiskSpace implements Disposable {
       ({ bsize, bavail, blocks }) => ({ freeBytes: bavail * bsize, sizeBytes: blocks * bsize }),
       () => undefined,
     );
-    if (!this.#isDisposed) this.#timer = onBeat(this.clock, MEASURE_MS, () => void this.start());
+    if (!this.#isDisposed) this.#timer = setAlignedTimer(this.clock, MEASURE_MS, () => void this.start());
   }
 
   [Symbol.dispose](): void {

@@ -7,7 +7,7 @@ import type { SiteRequestHandler } from "../sites/site-orders";
 import type { DiskSpace } from "./disk-space";
 import type { WaitHistograms } from "../meters/request-waits";
 import type { NodeCounts } from "../raft-node";
-import type { RoundTrips } from "./round-trips";
+import type { RoundTripProber } from "./round-trips";
 import type { AppliedCount, ThreadMeters } from "../meters/thread-meters";
 
 export interface NodeMetricsDependencies {
@@ -16,13 +16,13 @@ export interface NodeMetricsDependencies {
   readonly counts: () => NodeCounts;
   readonly standbys: () => SiteRequestHandler["standbys"];
   readonly witness: () => WitnessFacts | undefined;
-  readonly keptWrites: () => readonly KeptWrites[];
+  readonly quarantinedWrites: () => readonly KeptWrites[];
   /** Returns the state of a recovery. During quorum loss, `command` is the command line that ends it. */
   readonly recovery: () => { readonly command: string | undefined; readonly missingVoters: number } & Pick<
     OtherCluster,
     "split"
   >;
-  readonly roundTrips: RoundTrips;
+  readonly peerProber: RoundTripProber;
   readonly waits: WaitHistograms;
 }
 
@@ -37,15 +37,15 @@ export function registerNodeMetrics(
     counts,
     standbys,
     witness,
-    keptWrites,
+    quarantinedWrites: keptWrites,
     recovery,
-    roundTrips,
+    peerProber: roundTrips,
     waits,
     disk,
   }: NodeMetricsDependencies,
 ): void {
   for (const [step, histogram] of Object.entries(waits))
-    registry.show(
+    registry.registerHistogram(
       "quorate_member_wait_seconds",
       "Time that a batch of requests waited in each step.",
       histogram,
@@ -63,7 +63,7 @@ export function registerNodeMetrics(
     "Size of the disk of the data directory.",
     () => disk.last?.sizeBytes,
   );
-  registry.show(
+  registry.registerHistogram(
     "etcd_disk_wal_fsync_duration_seconds",
     "Time to write and fsync a batch of log entries.",
     meters.syncSeconds,
@@ -76,7 +76,7 @@ export function registerNodeMetrics(
       return meters.logBytes;
     },
   );
-  registry.show(
+  registry.registerHistogram(
     "etcd_disk_backend_commit_duration_seconds",
     "Time to write a batch of changes to the database. Some batches are synced.",
     meters.commitSeconds,

@@ -15,7 +15,7 @@ export interface MeasuredNode {
  *
  * @param node `undefined` until the member runs.
  */
-export function pageMetrics(node: () => MeasuredNode | undefined): MetricRegistry {
+export function createEndpointMetrics(node: () => MeasuredNode | undefined): MetricRegistry {
   const registry = new MetricRegistry();
   const status = (): NodeStatus | undefined => node()?.status();
   const flag = (value: boolean): number => (value ? 1 : 0);

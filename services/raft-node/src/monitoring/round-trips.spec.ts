@@ -4,7 +4,7 @@ import type { MemberId } from "@quorate/raft";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { MetricRegistry } from "@quorate/telemetry";
 import { Subjects } from "@quorate/wire";
-import { RoundTrips } from "./round-trips";
+import { RoundTripProber } from "./round-trips";
 
 const [self, other] = [0xa1n, 0xb2n] as [MemberId, MemberId];
 
@@ -15,7 +15,7 @@ describe("RoundTrips", () => {
     const subjects = new Subjects(parseClusterName("c"));
     const registry = new MetricRegistry();
     const members = [{ id: self }, { id: other }];
-    const trips = new RoundTrips(
+    const trips = new RoundTripProber(
       { memberId: self, everyMs: 30_000, responseTimeoutMs: 2000 },
       {
         transport: network.connect("a1"),

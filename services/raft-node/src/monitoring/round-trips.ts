@@ -1,10 +1,10 @@
-import { Histogram, minOf, ROUND_TRIP_SECONDS, type Clock, type Timer, everyBeat } from "@quorate/base";
+import { Histogram, minOf, ROUND_TRIP_SECONDS, type Clock, type Timer, setAlignedInterval } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import type { MetricRegistry } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 
-export interface RoundTripsOptions {
+export interface RoundTripProberOptions {
   readonly memberId: MemberId;
   /** How often a responsive member is probed, in milliseconds. */
   readonly everyMs: number;
@@ -12,7 +12,7 @@ export interface RoundTripsOptions {
   readonly responseTimeoutMs: number;
 }
 
-export interface RoundTripsDependencies {
+export interface RoundTripProberDependencies {
   readonly transport: Pick<Transport, "request">;
   readonly subjects: Pick<Subjects, "node">;
   readonly clock: Clock;
@@ -36,17 +36,17 @@ const MISSES_UNTIL_UNREACHABLE = 2;
 const RECENT_TIMES = 3;
 
 /** Sends the other members a request now and then, as etcd's members probe each other, and measures how long the response takes. */
-export class RoundTrips implements Disposable {
+export class RoundTripProber implements Disposable {
   /** The probe results, by the member's id in hexadecimal. */
   readonly #peers = new Map<string, Peer>();
   #registry: MetricRegistry | undefined;
   readonly #timer: Timer;
 
   constructor(
-    private readonly options: RoundTripsOptions,
-    private readonly dependencies: RoundTripsDependencies,
+    private readonly options: RoundTripProberOptions,
+    private readonly dependencies: RoundTripProberDependencies,
   ) {
-    this.#timer = everyBeat(dependencies.clock, options.responseTimeoutMs, () => this.#probeAll());
+    this.#timer = setAlignedInterval(dependencies.clock, options.responseTimeoutMs, () => this.#probeAll());
   }
 
   /** The current members that answered the last request. */
@@ -63,7 +63,7 @@ export class RoundTrips implements Disposable {
   }
 
   /** The current members that this one can't reach. */
-  get unreached(): string[] {
+  get unreachableIds(): string[] {
     return this.members
       .filter(({ id }) => this.#peers.get(id)!.misses >= MISSES_UNTIL_UNREACHABLE)
       .map(({ id }) => id);
@@ -120,7 +120,7 @@ export class RoundTrips implements Disposable {
         probedAt: -Infinity,
       };
       this.#peers.set(id, peer);
-      this.#registry?.show(
+      this.#registry?.registerHistogram(
         "etcd_network_peer_round_trip_time_seconds",
         "Round-trip time to another member.",
         peer.seconds,

@@ -6,7 +6,7 @@ export const SENDERS_MAX = 1024;
 interface SenderWindow {
   /** All numbers below this one count as delivered. */
   floor: number;
-  readonly seen: Set<number>;
+  readonly delivered: Set<number>;
 }
 
 /**
@@ -24,17 +24,17 @@ export class DeliveryWindow {
    *
    * @returns `false` if this sequence number of the sender was delivered before.
    */
-  first(sender: bigint, sequence: number): boolean {
+  recordDelivery(sender: bigint, sequence: number): boolean {
     const window = this.#windowFor(sender);
-    if (sequence < window.floor || window.seen.has(sequence)) return false;
-    window.seen.add(sequence);
-    if (window.seen.size > SEQUENCES_MAX) this.#raiseFloor(window);
+    if (sequence < window.floor || window.delivered.has(sequence)) return false;
+    window.delivered.add(sequence);
+    if (window.delivered.size > SEQUENCES_MAX) this.#raiseFloor(window);
     return true;
   }
 
   /** Returns whether this number of the sender was delivered. */
   has(sender: bigint, sequence: number): boolean {
-    const { floor, seen: delivered } = this.#windowFor(sender);
+    const { floor, delivered } = this.#windowFor(sender);
     return sequence < floor || delivered.has(sequence);
   }
 
@@ -51,16 +51,16 @@ export class DeliveryWindow {
       const [eldest] = this.#senders.keys();
       this.#senders.delete(eldest!);
     }
-    const window: SenderWindow = { floor: 0, seen: new Set() };
+    const window: SenderWindow = { floor: 0, delivered: new Set() };
     this.#senders.set(sender, window);
     return window;
   }
 
   /** Forgets the older half at once, so that sorting is rare. */
   #raiseFloor(window: SenderWindow): void {
-    const newerHalf = [...window.seen].sort((a, b) => a - b).slice(SEQUENCES_MAX / 2);
+    const newerHalf = [...window.delivered].sort((a, b) => a - b).slice(SEQUENCES_MAX / 2);
     window.floor = newerHalf[0]!;
-    window.seen.clear();
-    for (const sequence of newerHalf) window.seen.add(sequence);
+    window.delivered.clear();
+    for (const sequence of newerHalf) window.delivered.add(sequence);
   }
 }

@@ -11,13 +11,13 @@ import {
 import type { ApplierMessage } from "../messages/applier-messages";
 import type { NodeView } from "../messages/raft-messages";
 import { RelayServer } from "../messages/relay-server";
-import { encodeResults, refusal } from "../messages/node-answers";
+import { encodeResults, encodeRefusalResponse } from "../messages/node-answers";
 
 /** Requests that may wait for their response at once. Further ones are refused as overloaded. */
 const REQUESTS_MAX = 256;
 
 /** Answers requests that may take long: hashes, sizes of prefixes, and the end of a physical compaction. Members also exchange the timeline here. */
-export function maintenanceServer(
+export function createMaintenanceServer(
   memberId: MemberId,
   dependencies: {
     readonly transport: Transport;
@@ -37,7 +37,7 @@ export function maintenanceServer(
       return void transport.publish(reply, encodeResults([{ ok: true, bytes: utf8(timelineUpdate) }]));
     const { term, leader } = view().raft;
     const refuse = (reason: RefusalReason): void =>
-      void transport.publish(reply, refusal(reason, { term, leader }));
+      void transport.publish(reply, encodeRefusalResponse(reason, { term, leader }));
     const request = tryDecode(decodeMaintenanceRequest, payload);
     if (request === undefined) return refuse("malformed");
     const id = server.admit(reply);

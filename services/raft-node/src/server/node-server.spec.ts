@@ -2,7 +2,7 @@ import { seededPrng, utf8, VirtualTime, type Payload } from "@quorate/base";
 import { etcdserverpb, parseClusterName, withTraces } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/telemetry";
-import { bytesKeptBy, useUpPool } from "@quorate/testing";
+import { retainedBufferBytes, exhaustBufferPool } from "@quorate/testing";
 import { ProcessExchange, requestPayload } from "@quorate/transport";
 import { sampleMachine } from "../../../../libs/inspection/testing/sample-machine";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
@@ -11,7 +11,7 @@ import {
   readBatchCost,
   decodeNodeResponse,
   decodeNodeStatus,
-  NODE_QUESTIONS,
+  NODE_QUERIES,
   NODE_STATUSES,
   encodeCommandBatch,
   encodeProposeRequest,
@@ -65,7 +65,7 @@ function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
       metrics: () => "",
       expiredLeases: new ExpiredLeases(),
       clusterVersion: () => clusterVersion,
-      owesJump: () => owesJump,
+      isRevisionJumpPending: () => owesJump,
       responsePart: () => undefined,
       partsTransport: network.connect("parts"),
     },
@@ -130,7 +130,7 @@ function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
 describe("NodeServer", () => {
   it("tells its status as an object only to a caller in its process that asks with one", () => {
     const { askStatus, exchange } = build();
-    const question = NODE_QUESTIONS.pack({ kind: "status" });
+    const question = NODE_QUERIES.pack({ kind: "status" });
     const status = { term: 4, authVersion: 0, statusResponse: { directPeers: [] } };
     expect(askStatus(question, exchange)).toMatchObject({ parcel: status });
     expect(askStatus(question)).toMatchObject({ decoded: status });
@@ -161,12 +161,12 @@ describe("NodeServer", () => {
   it("gives Raft entries that keep little other memory alive", () => {
     const { told, propose } = build();
     for (let sequence = 1; sequence <= 50; sequence += 1) {
-      useUpPool();
+      exhaustBufferPool();
       propose(PUT, sequence);
     }
     const entries = told.flatMap((message) => (message.kind === "propose" ? [message.data] : []));
     expect(entries).toHaveLength(50);
-    expect(bytesKeptBy(entries)).toBeLessThanOrEqual(64 * 1024);
+    expect(retainedBufferBytes(entries)).toBeLessThanOrEqual(64 * 1024);
   });
 
   it("asks for smaller batches only while they take long", () => {

@@ -3,9 +3,9 @@ import { BATCH_COST, BatchLimit } from "@quorate/fair";
 import type { StatusReports } from "@quorate/inspection";
 import { tryDecode, wireId, withTraces } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
-import { contained, type Tracer } from "@quorate/telemetry";
+import { guardTelemetry, type Tracer } from "@quorate/telemetry";
 import {
-  lastingPayload,
+  retainPayload,
   publishPayload,
   type Headers,
   type InboundMessage,
@@ -23,9 +23,9 @@ import {
   stalePositionFilter,
   staleHeaders,
   withoutCommands,
-  decodeNodeQuestion,
+  decodeNodeQuery,
   encodeNodeQueryResponse,
-  NODE_QUESTIONS,
+  NODE_QUERIES,
   NODE_STATUSES,
   PROPOSALS,
   toProposeRequest,
@@ -35,7 +35,7 @@ import {
   type ProposeRequest,
   type StaleCommands,
   type Subjects,
-  type NodeQuestion,
+  type NodeQuery,
   type NodeQueryResult,
   type SiteChangeRequest,
   type StatusReport,
@@ -49,7 +49,7 @@ import { DeliveryWindow } from "./delivery-window";
 import { WriteFence } from "./write-fence";
 import type { Requester, RaftMessage } from "../messages/raft-messages";
 import { startRequestSpan } from "../meters/request-span";
-import { encodeResults, refusal } from "../messages/node-answers";
+import { encodeResults, encodeRefusalResponse } from "../messages/node-answers";
 
 export interface NodeServerDependencies {
   readonly subjects: Subjects;
@@ -63,7 +63,7 @@ export interface NodeServerDependencies {
   readonly status: () => NodeStatus;
   /** Gets each status of the active backup agent. */
   readonly backupsReported?: ((json: string) => void) | undefined;
-  /** Answers a `MemoryQuery` with a `MemberMemory`, both in JSON. */
+  /** Answers a `BackupMemoryQuery` with a `MemberBackupMemory`, both in JSON. */
   readonly backupMemory?: ((query: string) => string) | undefined;
   /** Called before a `move-leader` is carried out. */
   readonly leaderChosen?: (member: MemberId) => void;
@@ -84,7 +84,7 @@ export interface NodeServerDependencies {
   /** The applied cluster version. New entries are applied under this version or a later one. */
   readonly clusterVersion: () => number;
   /** Whether a revision jump is pending: the applied state still has the revisions from before a restore. The member then serves only logins. */
-  readonly owesJump: () => boolean;
+  readonly isRevisionJumpPending: () => boolean;
 }
 
 export interface NodeServerOptions {
@@ -161,13 +161,13 @@ export class NodeServer {
     if (request === undefined) return requester.respond(malformed());
     // This must be the first check. The sender of a refused request has been told, so a repeated delivery of it must not be
     // accepted.
-    if (!this.#deliveries.first(request.gateway, request.sequence)) return;
+    if (!this.#deliveries.recordDelivery(request.gateway, request.sequence)) return;
     // The broker may have delivered this request before the restart, when this member led that term. So its outcome is
     // unknown.
     if (request.expectedTerm <= this.options.startTerm) return this.#refuse(requester, "restarted");
     const clusterVersion = this.dependencies.clusterVersion();
     // A leader raises the version and the revision first. The gateway repeats the batch.
-    if (isOldVersion(clusterVersion) || this.dependencies.owesJump())
+    if (isOldVersion(clusterVersion) || this.dependencies.isRevisionJumpPending())
       return this.#refuse(requester, "configuration-pending");
     // Usually the gateway runs a newer build than some member. That member could not apply the entry.
     if (!isApplicable(request.batch, clusterVersion)) return requester.respond(malformed());
@@ -183,7 +183,7 @@ export class NodeServer {
       data:
         traces !== undefined
           ? withTraces(batch, traces)
-          : lastingPayload({ payload: batch, isLasting: message.isLasting }, this.#entryMemory),
+          : retainPayload({ payload: batch, isLasting: message.isLasting }, this.#entryMemory),
       requester: {
         respond: requester.respond,
         span: requester.span,
@@ -207,7 +207,7 @@ export class NodeServer {
   #refuse(requester: Requester, reason: "restarted" | "configuration-pending"): void {
     const { term, leader } = this.dependencies.status();
     requester.span?.end(reason);
-    requester.respond(refusal(reason, { term, leader }));
+    requester.respond(encodeRefusalResponse(reason, { term, leader }));
   }
 
   #read(message: InboundMessage): void {
@@ -216,14 +216,14 @@ export class NodeServer {
     if (request === undefined) return requester.respond(malformed());
     const { serializable, minRevision = 0, part } = request;
     if (part !== undefined) return this.#servePart(part, message.reply);
-    if (this.dependencies.owesJump() && request.reads.some(({ kind }) => kind !== "auth"))
+    if (this.dependencies.isRevisionJumpPending() && request.reads.some(({ kind }) => kind !== "auth"))
       return this.#refuse(requester, "configuration-pending");
     this.reads += request.reads.length;
     this.dependencies.raft.tell({
       kind: "read",
       serializable,
       minRevision,
-      request: lastingPayload(message),
+      request: retainPayload(message),
       requester,
     });
   }
@@ -238,7 +238,7 @@ export class NodeServer {
     const requester = this.#requester(message, "lease");
     const request = tryDecode(decodeLeaseRequest, message.payload);
     if (request === undefined) return requester.respond(malformed());
-    if (this.dependencies.owesJump()) return this.#refuse(requester, "configuration-pending");
+    if (this.dependencies.isRevisionJumpPending()) return this.#refuse(requester, "configuration-pending");
     const { queries, answerAs } = request;
     if (queries.length === 0) return requester.respond(encodeResults([]));
     this.dependencies.lessor.handle({
@@ -263,8 +263,8 @@ export class NodeServer {
   #status(message: InboundMessage): void {
     const { transport, status, directPeers } = this.dependencies;
     const { payload, reply } = message;
-    const packed = NODE_QUESTIONS.unpack(message);
-    const response = this.#respondToQuery(packed ?? tryDecode(decodeNodeQuestion, payload) ?? { kind: "status" });
+    const packed = NODE_QUERIES.unpack(message);
+    const response = this.#respondToQuery(packed ?? tryDecode(decodeNodeQuery, payload) ?? { kind: "status" });
     if (reply === undefined) return;
     const nodeStatus = status();
     const statusResponse = { directPeers: directPeers().map(wireId), witness: nodeStatus.witness ?? null };
@@ -273,10 +273,10 @@ export class NodeServer {
     else transport.publish(reply, encodeNodeQueryResponse(fullStatus, response));
   }
 
-  #respondToQuery(query: NodeQuestion): NodeQueryResult {
+  #respondToQuery(query: NodeQuery): NodeQueryResult {
     const { metrics, timeline, backupMemory, expiredLeases } = this.dependencies;
     const reports = (): StatusReportWithAge[] => [
-      ...(contained("metrics", () => [this.#machineReport()]) ?? []),
+      ...(guardTelemetry("metrics", () => [this.#machineReport()]) ?? []),
       ...this.statusReports.all(),
       ...this.#fanoutReports.all(),
     ];
@@ -313,7 +313,7 @@ export class NodeServer {
     const waits = new RequestWaits(name === "propose" ? "write" : "read", span, this.dependencies);
     const client = readBacklogClient(message.headers);
     if (gateway !== undefined && client !== undefined)
-      this.#batchLimit.backlog(gateway, client, this.dependencies.clock.now());
+      this.#batchLimit.recordBacklog(gateway, client, this.dependencies.clock.now());
     const headers = (): Headers | undefined => {
       if (gateway === undefined) return waits.headers;
       const batchLimitHeaders = this.#proposalHeaders(gateway, waits);
@@ -339,5 +339,5 @@ export class NodeServer {
 }
 
 function malformed(): Uint8Array {
-  return refusal("malformed", { term: 0 as Term, leader: undefined });
+  return encodeRefusalResponse("malformed", { term: 0 as Term, leader: undefined });
 }

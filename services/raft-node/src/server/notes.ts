@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import { contained } from "@quorate/telemetry";
+import { guardTelemetry } from "@quorate/telemetry";
 import type { StatusReportWithAge, StatusReport } from "@quorate/wire";
 
 /** How long an on-demand report is cached, so that many readers cost no more than one. */
@@ -41,7 +41,7 @@ export class StatusReportStore {
   all(): StatusReportWithAge[] {
     if (this.onDemand !== undefined && this.clock.now() - this.#onDemandCreatedAt >= ON_DEMAND_CACHE_MS) {
       this.#onDemandCreatedAt = this.clock.now();
-      const report = contained("metrics", this.onDemand);
+      const report = guardTelemetry("metrics", this.onDemand);
       if (report !== undefined) this.put(report);
     }
     const now = this.clock.now();

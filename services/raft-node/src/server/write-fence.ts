@@ -3,7 +3,7 @@ import type { StampedCommands } from "@quorate/wire";
 /** The most clients with an abandoned write that are remembered. They take about 3 MiB. */
 export const CLIENTS_MAX = 65_536;
 
-/** Keeps writes that their clients have abandoned out of the log. `WriteStamp` explains the protocol. */
+/** Keeps writes that their clients have abandoned out of the log. `WriteSequence` explains the protocol. */
 export class WriteFence {
   /** The highest sequence number that each client has abandoned. */
   readonly #abandonedUpTo = new Map<number, number>();

@@ -4,7 +4,7 @@
  * A failover goes against Raft, because no majority agrees to it. No member can tell a lost site from a broken link, so that judgement is
  * the operator's. The rules refuse only if the members that answer show that the cluster lives.
  */
-import { AFTERMATH, ageText, mostUpToDateFirst, keptRevisionsText } from "@quorate/lifecycle";
+import { RECOVERY_EFFECTS_TEXT, ageText, mostUpToDateFirst, revisionRangeText } from "@quorate/lifecycle";
 import { compareLogEnds } from "@quorate/lineage";
 import { isQuorum } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
@@ -18,8 +18,8 @@ import {
   formatMemberNames,
   parseSites,
   faultToleranceWarning,
-  sitesAmong,
-  unknownSite,
+  listSites,
+  unknownSiteRefusal,
   type SiteReport,
   type SiteSurvey,
 } from "./site-rules";
@@ -34,7 +34,7 @@ export interface FailoverPlan extends SitePlan {
  *
  * @param now In milliseconds since 1970.
  */
-export function judgeFailover(
+export function planFailover(
   request: Pick<SiteChangeRequest, "site" | "dryRun" | "source">,
   survey: SiteSurvey,
   now: number,
@@ -45,7 +45,7 @@ export function judgeFailover(
   if ("refusal" in sites) return sites;
   const unknownName =
     sites.length === 0 ? request.site : sites.find((name) => votersAt(membership, name).length === 0);
-  if (unknownName !== undefined) return unknownSite(unknownName, membership);
+  if (unknownName !== undefined) return unknownSiteRefusal(unknownName, membership);
   const site = sites.join();
   const aliveReason = describeLiveness(survey);
   if (aliveReason !== undefined && !request.dryRun)
@@ -84,7 +84,7 @@ export function judgeFailover(
       "Warning: this cluster has a witness, so half of its voters take over by themselves. If this site has not, the other one has probably " +
         "claimed the witness, and has served alone since. `quorate witness` tells.",
     ...describeDataLoss(source, survey, now),
-    `The revision jumps. ${AFTERMATH}`,
+    `The revision jumps. ${RECOVERY_EFFECTS_TEXT}`,
     "If the other site still runs, both sites take writes and give out locks until they meet. That is a split brain, which you must then resolve.",
     faultToleranceWarning(running.length),
   ].filter((note) => note !== false);
@@ -117,8 +117,8 @@ function inferSite({ membership, reports }: SiteSurvey): string[] | SiteRefusal 
   const responsive = membership.members.filter(({ id }) => reports.some((report) => report.id === id));
   const joining = responsive.filter(({ standing }) => standing === "joining" && membership.isUnused === true);
   const standbys = standbysOf(membership).filter((member) => responsive.includes(member));
-  const sites = sitesAmong([joining, standbys, responsive].find((group) => group.length > 0) ?? []);
-  if (sites.length === 0) return unknownSite("", membership);
+  const sites = listSites([joining, standbys, responsive].find((group) => group.length > 0) ?? []);
+  if (sites.length === 0) return unknownSiteRefusal("", membership);
   return sites.length === 1
     ? sites
     : { refusal: `members of several sites answer. Name one of them: ${sites.join(", ")}` };
@@ -128,7 +128,7 @@ function inferSite({ membership, reports }: SiteSurvey): string[] | SiteRefusal 
 function describeLiveness({ membership, reports }: SiteSurvey): string | undefined {
   const reportWithLeader = reports.find(({ hasLeader }) => hasLeader);
   if (reportWithLeader !== undefined) {
-    const sites = sitesAmong(
+    const sites = listSites(
       membership.members.filter(({ id }) => membership.configuration.incoming.includes(id)),
     );
     return `${memberNameById(membership, reportWithLeader.id)} has a leader${sites.length === 1 ? `, and site ${sites[0]} has the votes` : ""}`;
@@ -147,7 +147,7 @@ function describeDataLoss(source: SiteReport, { membership, reports }: SiteSurve
     `May be lost: writes after revision ${revision} that have not reached ${memberNameById(membership, source.id)}; ${ageText(writtenAt, now)}.`,
     ...newerCopies.map(
       (report) =>
-        `Also missing: ${keptRevisionsText({ fromRevision: revision + 1, toRevision: report.revision })}, which ${memberNameById(membership, report.id)} has. It quarantines them.`,
+        `Also missing: ${revisionRangeText({ fromRevision: revision + 1, toRevision: report.revision })}, which ${memberNameById(membership, report.id)} has. It quarantines them.`,
     ),
   ];
 }

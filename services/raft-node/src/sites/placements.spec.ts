@@ -5,13 +5,13 @@ const [A, B, C] = [0xan, 0xbn, 0xcn] as [MemberId, MemberId, MemberId];
 const placed = (id: MemberId, site?: string, leaderPriority = 1): Placements =>
   new Placements(id, { site, leaderPriority });
 const tell = (from: Placements, to: Placements, now: number): void =>
-  to.receiveAnnouncement(from.takeIntroduction(1, now)!, now);
+  to.receiveAnnouncement(from.takeAnnouncement(1, now)!, now);
 
 describe("Placements", () => {
   it("send nothing without sites and priorities, not even after move-leader", () => {
     const plain = placed(A);
     plain.choose({ id: B, term: 2 });
-    expect(plain.takeIntroduction(1, 0)).toBeUndefined();
+    expect(plain.takeAnnouncement(1, 0)).toBeUndefined();
   });
 
   it("pass on the site of a member that is down, but let its priority end", () => {
@@ -26,6 +26,6 @@ describe("Placements", () => {
     tell(placed(A, "east"), b, 0);
     tell(b, again, 0);
     tell(again, b, 0);
-    expect([b.sites, again.takeIntroduction(1, 60_000)]).toEqual([{ b: "west" }, undefined]);
+    expect([b.sites, again.takeAnnouncement(1, 60_000)]).toEqual([{ b: "west" }, undefined]);
   });
 });

@@ -18,7 +18,7 @@ export interface ChosenLeader {
 }
 
 /** The message with which a member announces its placement to all others. */
-export interface Introduction extends Placement {
+export interface PlacementAnnouncement extends Placement {
   readonly kind: "introduction";
   readonly id: MemberId;
   /** The sites that the sender knows, by the members' ids in hexadecimal. A member that is down can't tell its own. */
@@ -76,7 +76,7 @@ export class Placements {
     return this.#chosenTerm === term;
   }
 
-  receiveAnnouncement({ id, site, leaderPriority, sites, chosen }: Introduction, now: Instant): void {
+  receiveAnnouncement({ id, site, leaderPriority, sites, chosen }: PlacementAnnouncement, now: Instant): void {
     for (const [otherId, otherSite] of Object.entries(sites))
       if (!this.#sites.has(otherId)) this.#sites.set(otherId, otherSite);
     this.#sites.set(hexId(id), site);
@@ -104,7 +104,7 @@ export class Placements {
   }
 
   /** Returns the announcement that this member must send now, if any. */
-  takeIntroduction(term: number, now: Instant): Introduction | undefined {
+  takeAnnouncement(term: number, now: Instant): PlacementAnnouncement | undefined {
     if (now - this.#announcedAt < ANNOUNCE_EVERY_MS) return undefined;
     const chosen = this.#chosen !== undefined && this.#chosen.term >= term ? this.#chosen : undefined;
     const hasPlacement = this.own.site !== undefined || this.own.leaderPriority !== DEFAULT_LEADER_PRIORITY;

@@ -7,7 +7,7 @@ import type { Instant } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 
 /** A voter that could take over the leadership, as the leader has observed it. */
-export interface Successor {
+export interface TransferCandidate {
   readonly id: MemberId;
   readonly priority: number;
   /** How long it has been healthy and kept up, without a restart. */
@@ -30,7 +30,7 @@ export class PreferredLeader {
   ) {}
 
   /** Returns the voter to which this member must transfer the leadership now, if there is one. That counts as an attempt. */
-  takeSuccessor(voters: readonly Successor[], now: Instant): Successor | undefined {
+  takeTransferTarget(voters: readonly TransferCandidate[], now: Instant): TransferCandidate | undefined {
     const sinceMs = now - this.#attemptedAt;
     if (sinceMs >= BACKOFF_RESET_MS) this.#attempts = 0;
     const waitMs = this.#waitMs();

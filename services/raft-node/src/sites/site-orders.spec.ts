@@ -2,7 +2,7 @@ import { seededPrng, VirtualTime } from "@quorate/base";
 import { NONE } from "@quorate/lifecycle";
 import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
-import { UNFOUNDED, type Membership } from "@quorate/state-machine";
+import { EMPTY_MEMBERSHIP, type Membership } from "@quorate/state-machine";
 import { decodeNodeResponse, decodeSiteResult, Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import type { NodeView } from "../messages/raft-messages";
@@ -10,7 +10,7 @@ import { SiteRequestHandler } from "./site-orders";
 
 const IDS = [1n, 2n, 3n, 4n] as MemberId[];
 const MEMBERSHIP: Membership = {
-  ...UNFOUNDED,
+  ...EMPTY_MEMBERSHIP,
   clusterVersion: 12,
   members: IDS.map((id, at) => ({
     id,
@@ -62,7 +62,7 @@ function running(numbers: number[], membership = MEMBERSHIP) {
     }),
   );
   const failOver = async (at: number, site = "", dryRun = false, confirmed = {}) => {
-    const taken = members.get(at)!.take({ kind: "site", isFailover: true, site, dryRun, ...confirmed });
+    const taken = members.get(at)!.handle({ kind: "site", isFailover: true, site, dryRun, ...confirmed });
     for (let steps = 0; steps < 50; steps += 1) {
       await new Promise((resolve) => setImmediate(resolve));
       time.advance(100);

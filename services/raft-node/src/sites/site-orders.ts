@@ -20,10 +20,10 @@ import {
 } from "@quorate/wire";
 import * as z from "zod";
 import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/founding-subject";
-import { encodeResults, refusal } from "../messages/node-answers";
-import { ownChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
-import { judgeFailover } from "./failover-rules";
-import { hasStandbys, judgeSwitch, type SiteReport } from "./site-rules";
+import { encodeResults, encodeRefusalResponse } from "../messages/node-answers";
+import { ownMembershipChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
+import { planFailover } from "./failover-rules";
+import { hasStandbys, planSwitch, type SiteReport } from "./site-rules";
 import { StandbyLag } from "./standby-lag";
 
 export interface SiteRequestHandlerDependencies {
@@ -152,7 +152,7 @@ export class SiteRequestHandler {
    *
    * @returns The response for the gateway.
    */
-  async take(request: SiteChangeRequest): Promise<Uint8Array> {
+  async handle(request: SiteChangeRequest): Promise<Uint8Array> {
     return request.isFailover ? encodeResponse(await this.#failOver(request)) : await this.#switch(request);
   }
 
@@ -162,14 +162,14 @@ export class SiteRequestHandler {
 
   async #switch({ site, dryRun }: SiteChangeRequest): Promise<Uint8Array> {
     const { view, clock, raft } = this.dependencies;
-    if (view().raft.role !== "leader") return refusal("not-leader", view().raft);
+    if (view().raft.role !== "leader") return encodeRefusalResponse("not-leader", view().raft);
     const recentIndex = this.#lag.indexAt(clock.now() - LAG_MS_MAX);
-    const plan = judgeSwitch(site, await this.#survey(), recentIndex);
+    const plan = planSwitch(site, await this.#survey(), recentIndex);
     if ("refusal" in plan || plan.change === undefined || dryRun) return encodeResponse(plan);
     const { change } = plan;
     return await new Promise((resolve) =>
       raft.tell(
-        ownChange(change, (isApplied, response) =>
+        ownMembershipChange(change, (isApplied, response) =>
           resolve(isApplied ? encodeResponse(plan) : Uint8Array.from(response)),
         ),
       ),
@@ -184,7 +184,7 @@ export class SiteRequestHandler {
           "this side of a split brain has stopped serving. `quorate doctor` gives the command that keeps a side",
       };
     const survey = await this.#survey();
-    const plan = judgeFailover(request, survey, wallClock());
+    const plan = planFailover(request, survey, wallClock());
     if ("refusal" in plan || request.dryRun) return plan;
     const { id: source, offer: clusterId = 0n } = survey.reports.find(({ id }) => id === plan.sourceId)!;
     const knownProposals = new Set(survey.reports.flatMap((report) => report.abandoned ?? []));

@@ -1,7 +1,7 @@
 import type { MemberId } from "@quorate/raft";
-import { changeMembership, UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
-import { nextStep } from "../healing/heal-rules";
-import { judgeSwitch } from "./site-rules";
+import { changeMembership, EMPTY_MEMBERSHIP, type Membership, type MembershipChange } from "@quorate/state-machine";
+import { nextHealStep } from "../healing/heal-rules";
+import { planSwitch } from "./site-rules";
 
 /** The first letter of a name is the site. */
 function cluster(voters: string, standbys: string, spares = ""): Membership {
@@ -20,7 +20,7 @@ function cluster(voters: string, standbys: string, spares = ""): Membership {
   const ids = (votes: boolean) =>
     members.filter(({ name }) => voters.includes(name) === votes).map(({ id }) => id);
   const configuration = { incoming: ids(true), outgoing: [], learners: ids(false) };
-  return { ...UNFOUNDED, founded: true, clusterVersion: 12, members, configuration };
+  return { ...EMPTY_MEMBERSHIP, isBootstrapped: true, clusterVersion: 12, members, configuration };
 }
 
 function applied(before: Membership, first: MembershipChange): Membership {
@@ -31,9 +31,9 @@ function applied(before: Membership, first: MembershipChange): Membership {
   }, before);
 }
 
-function planned(membership: Membership, sites: string): ReturnType<typeof judgeSwitch> {
+function planned(membership: Membership, sites: string): ReturnType<typeof planSwitch> {
   const sound = { last: { term: 1, index: 1 }, applied: 1, revision: 1, isSound: true, hasLeader: true };
-  return judgeSwitch(
+  return planSwitch(
     sites,
     { membership, reports: membership.members.map(({ id }) => ({ id, ...sound })) },
     0,
@@ -49,7 +49,7 @@ function switched(membership: Membership, sites: string): Membership {
 /** Takes all steps of healing while one member is silent. */
 function healed(membership: Membership, lost = ""): Membership {
   const lostId = membership.members.find(({ name }) => name === lost)?.id;
-  const step = nextStep({
+  const step = nextHealStep({
     membership,
     copy: { lineage: { clusterId: 1n, ancestors: [] }, last: { term: 1, index: 1 } },
     healthOf: (id) => ({
@@ -59,7 +59,7 @@ function healed(membership: Membership, lost = ""): Membership {
     }),
     isDisputed: false,
     now: 0,
-    limits: { lostAfterMs: 1, stableAfterMs: 1, spareAfterMs: 1, perHourMax: 2 },
+    limits: { lostAfterMs: 1, stableAfterMs: 1, spareAfterMs: 1, replacementsPerHourMax: 2 },
   });
   return step?.kind === "step" ? healed(applied(membership, step.change), lost) : membership;
 }

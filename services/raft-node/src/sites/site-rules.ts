@@ -49,7 +49,7 @@ export function parseSites(list: string): string[] {
  *
  * @param recentIndex What the leader had applied a moment ago. Writes would wait for a new voter that lags more.
  */
-export function judgeSwitch(
+export function planSwitch(
   list: string,
   { membership, reports }: SiteSurvey,
   recentIndex: number,
@@ -57,7 +57,7 @@ export function judgeSwitch(
   const { members, configuration, clusterId } = membership;
   const sites = parseSites(list);
   const unknownName = sites.length === 0 ? list : sites.find((name) => votersAt(membership, name).length === 0);
-  if (unknownName !== undefined) return unknownSite(unknownName, membership);
+  if (unknownName !== undefined) return unknownSiteRefusal(unknownName, membership);
   const site = sites.join();
   const voters = sites.flatMap((name) => votersAt(membership, name));
   const plan = { site, voters: voters.map(memberDisplayName).sort(), clusterId };
@@ -113,10 +113,10 @@ export const NO_STANDBY: SiteRefusal = {
     "the cluster has no standby. A member with --standby becomes one. Without one, a lost majority needs `quorate recover`",
 };
 
-export function unknownSite(site: string, membership: Membership): SiteRefusal {
+export function unknownSiteRefusal(site: string, membership: Membership): SiteRefusal {
   if (!hasStandbys(membership)) return NO_STANDBY;
   return {
-    refusal: `no voter or standby is at site "${site}". The sites are: ${sitesAmong(membership.members).join(", ")}`,
+    refusal: `no voter or standby is at site "${site}". The sites are: ${listSites(membership.members).join(", ")}`,
   };
 }
 
@@ -124,7 +124,7 @@ export function faultToleranceWarning(voters: number): string | false {
   return voters < 3 && "Warning: with fewer than three voters, the loss of one stops the cluster.";
 }
 
-export function sitesAmong(members: readonly ClusterMember[]): string[] {
+export function listSites(members: readonly ClusterMember[]): string[] {
   return [...new Set(members.flatMap(({ site }) => site ?? []))].sort();
 }
 

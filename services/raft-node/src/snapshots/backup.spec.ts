@@ -21,7 +21,7 @@ import {
 import { AppliedState } from "../disk/applied-state";
 import { SnapshotHandler } from "./snapshot-handler";
 import type { ChunkOptions } from "./open-snapshot-views";
-import { backupServer } from "./chunk-servers";
+import { createBackupServer } from "./chunk-servers";
 
 const MEMBER = 0xa1n as MemberId;
 
@@ -44,7 +44,7 @@ function build(options: Partial<ChunkOptions> = {}) {
       clock: time,
     },
   );
-  const server = backupServer(MEMBER, {
+  const server = createBackupServer(MEMBER, {
     transport: network.connect("member"),
     subjects,
     clock: time,

@@ -3,7 +3,7 @@ import { isStateColumn, type StateColumn } from "@quorate/state-machine";
 import type { KeyValueIterator, KeyValueStore } from "@quorate/storage";
 import type { ColumnRows } from "@quorate/wire";
 
-export interface ChunkRowsOptions {
+export interface ChunkReaderOptions {
   /** The columns, in the order in which they are read. A column may be given as rows in memory instead of a name. */
   readonly columns: readonly (StateColumn | ColumnRows)[];
   /** The first row of a column, if it is not read from its beginning. */
@@ -25,7 +25,7 @@ interface Section {
 type RowIterator = Pick<KeyValueIterator, "next" | "load" | typeof Symbol.dispose>;
 
 /** Divides the rows of some columns into chunks. Another thread reads the disk, so that writes don't wait for it. */
-export class ChunkRows implements Disposable {
+export class ChunkReader implements Disposable {
   readonly #columns: { readonly column: string; readonly rows: RowIterator }[];
   readonly #total = { rows: 0, bytes: 0 };
   /** The chunk that is being filled. */
@@ -35,7 +35,7 @@ export class ChunkRows implements Disposable {
   #pending: ReturnType<KeyValueIterator["next"]>;
 
   constructor(
-    private readonly options: ChunkRowsOptions,
+    private readonly options: ChunkReaderOptions,
     private readonly dependencies: {
       readonly store: KeyValueStore<StateColumn>;
       /** Called when rows have been loaded from disk, so that `next` can go on. */
@@ -46,7 +46,7 @@ export class ChunkRows implements Disposable {
       if (typeof column !== "string") return { column: column.column, rows: rowsInMemory(column) };
       const from = options.from?.[column] ?? EMPTY_BYTES;
       const to = options.to?.[column];
-      return { column, rows: dependencies.store.scan(column, from, to, { loads: true, expect: Infinity }) };
+      return { column, rows: dependencies.store.scan(column, from, to, { usesLoad: true, expect: Infinity }) };
     });
   }
 

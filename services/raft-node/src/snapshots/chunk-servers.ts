@@ -5,7 +5,7 @@ import type { Headers, Transport } from "@quorate/transport";
 import {
   decodeBackupRequest,
   decodeSnapshotChunkRequest,
-  readingHeaders,
+  readTimeHeaders,
   senderOf,
   type Subjects,
 } from "@quorate/wire";
@@ -27,7 +27,7 @@ const BACKUP_REQUESTS_MAX = 32;
  * Sends chunks of this member's state to other members. The subject names the requester, and the broker's permissions
  * guarantee that it is right.
  */
-export function snapshotServer(
+export function createSnapshotServer(
   { clusterId, memberId }: { readonly clusterId: bigint; readonly memberId: MemberId },
   { transport, subjects, applier, clock }: ChunkServerDependencies,
 ): RelayServer {
@@ -44,7 +44,7 @@ export function snapshotServer(
 }
 
 /** Sends chunks of this member's state to gateways and backup agents. */
-export function backupServer(
+export function createBackupServer(
   memberId: MemberId,
   { transport, subjects, applier, clock }: ChunkServerDependencies,
 ): RelayServer {
@@ -62,5 +62,5 @@ export function backupServer(
 /** Returns a function that creates the headers with the time that has passed since this call. */
 function startReadTimer(clock: Clock): () => Headers {
   const beganAt = clock.now();
-  return () => readingHeaders(clock.now() - beganAt);
+  return () => readTimeHeaders(clock.now() - beganAt);
 }

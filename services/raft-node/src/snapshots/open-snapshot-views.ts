@@ -3,7 +3,7 @@ import { reportResponseFailure } from "../answers/answer-failure";
 import type { BackgroundPace } from "../disk/background-pace";
 import type { AppliedState } from "../disk/applied-state";
 import type { ResponseFailedReport } from "../messages/applier-messages";
-import type { ChunkRowsOptions } from "./chunk-rows";
+import type { ChunkReaderOptions } from "./chunk-rows";
 import { SnapshotView } from "./snapshot-view";
 
 export interface ChunkOptions {
@@ -43,7 +43,7 @@ export class OpenSnapshotViews<Reader> {
       /** Returns a view's current share of the memory for chunks. See {@link SnapshotView}. */
       readonly chunkBytes?: () => number;
     },
-    private readonly gaveUp?: (reader: Reader, transfer: number) => void,
+    private readonly onAborted?: (reader: Reader, transfer: number) => void,
   ) {}
 
   get size(): number {
@@ -56,14 +56,14 @@ export class OpenSnapshotViews<Reader> {
    * @param rows Returns which rows the view shows. It may read the state.
    * @returns False if there are too many views, or the state can't be read.
    */
-  open(reader: Reader, transfer: number, rows: () => Omit<ChunkRowsOptions, "chunkBytesMax">): boolean {
+  open(reader: Reader, transfer: number, rows: () => Omit<ChunkReaderOptions, "chunkBytesMax">): boolean {
     this.#drop(reader);
     if (this.#views.size >= VIEWS_MAX) return false;
     const { state, reports, background, chunkBytes } = this.dependencies;
     const { purpose } = this.options;
     const failed = (error: unknown): void => {
       reportResponseFailure(reports, `a chunk of a ${purpose}`, error);
-      this.giveUp(reader);
+      this.abort(reader);
     };
     try {
       const view = new SnapshotView(
@@ -91,18 +91,18 @@ export class OpenSnapshotViews<Reader> {
     if (this.#views.get(reader)?.transfer === transfer) this.#drop(reader);
   }
 
-  giveUp(reader: Reader): void {
+  abort(reader: Reader): void {
     const transfer = this.#drop(reader);
-    if (transfer !== undefined) this.gaveUp?.(reader, transfer);
+    if (transfer !== undefined) this.onAborted?.(reader, transfer);
   }
 
   /** Called before a snapshot replaces the state. */
-  giveUpAll(): void {
-    for (const reader of [...this.#views.keys()]) this.giveUp(reader);
+  abortAll(): void {
+    for (const reader of [...this.#views.keys()]) this.abort(reader);
   }
 
   #idleTimer(reader: Reader): Timer {
-    return this.dependencies.clock.setTimer(IDLE_TIMEOUT_MS, () => this.giveUp(reader));
+    return this.dependencies.clock.setTimer(IDLE_TIMEOUT_MS, () => this.abort(reader));
   }
 
   #drop(reader: Reader): number | undefined {

@@ -31,7 +31,7 @@ interface Transfer {
   /** The number of chunks. Infinity until the last one has arrived. */
   total: number;
   /** Chunks that arrived before a missing one. */
-  readonly early: Map<number, Uint8Array>;
+  readonly outOfOrder: Map<number, Uint8Array>;
   bytes: number;
   readonly pacer: BytePacer;
   /** The size of the last chunk. The next one is expected to have as much. */
@@ -77,7 +77,7 @@ export class SnapshotFetcher {
       next: 0,
       requested: 0,
       total: Infinity,
-      early: new Map(),
+      outOfOrder: new Map(),
       bytes: 0,
       pacer: new BytePacer(this.options.bytesPerSecondMax, now),
       chunkBytes: 0,
@@ -98,7 +98,7 @@ export class SnapshotFetcher {
     this.#stop();
   }
 
-  report(
+  handleReport(
     report: Extract<SnapshotReport, { kind: "snapshot-written" | "snapshot-staged" | "snapshot-rejected" }>,
   ): void {
     const transfer = this.#transfer;
@@ -136,8 +136,8 @@ export class SnapshotFetcher {
       const sequence = transfer.requested;
       transfer.requested += 1;
       // A request counts against the rate at once. Otherwise a whole window would be requested together, and delay the sender's writes.
-      transfer.pacer.count(0, now); // the time of a stall gives no credit
-      transfer.pacer.count(transfer.chunkBytes, now);
+      transfer.pacer.charge(0, now); // the time of a stall gives no credit
+      transfer.pacer.charge(transfer.chunkBytes, now);
       const expectedBytes = transfer.chunkBytes;
       transfer.chunks.fetch(sequence, (outcome) => this.#fetched(transfer, outcome, expectedBytes));
     }
@@ -161,16 +161,16 @@ export class SnapshotFetcher {
     if (typeof chunk === "string") return this.#fail(transfer, FAILURE_MESSAGES[chunk]);
     const { clock, applier } = this.dependencies;
     const { sequence, encoded: bytes } = chunk;
-    transfer.pacer.count(bytes.length - expectedBytes, clock.now());
+    transfer.pacer.charge(bytes.length - expectedBytes, clock.now());
     transfer.bytes += bytes.length;
     transfer.chunkBytes = bytes.length;
     if (chunk.summary !== undefined) transfer.total = sequence + 1;
-    transfer.early.set(sequence, bytes);
-    for (let next = transfer.early.get(transfer.next); next !== undefined;) {
-      transfer.early.delete(transfer.next);
+    transfer.outOfOrder.set(sequence, bytes);
+    for (let next = transfer.outOfOrder.get(transfer.next); next !== undefined;) {
+      transfer.outOfOrder.delete(transfer.next);
       transfer.next += 1;
       applier.tell({ kind: "snapshot-write", transfer: transfer.fetch.transfer, chunk: next });
-      next = transfer.early.get(transfer.next);
+      next = transfer.outOfOrder.get(transfer.next);
     }
   }
 

@@ -15,7 +15,7 @@ import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 import { SnapshotStaging } from "./snapshot-staging";
 import { OpenSnapshotViews, type ChunkOptions } from "./open-snapshot-views";
-import type { ChunkRowsOptions } from "./chunk-rows";
+import type { ChunkReaderOptions } from "./chunk-rows";
 import type { SnapshotView } from "./snapshot-view";
 
 type Message<Kind> = Extract<SnapshotMessage, { kind: Kind }>;
@@ -76,9 +76,9 @@ export class SnapshotHandler {
         return this.#staging.discard(message.transfer);
       case "snapshot-install": {
         const { state, reports } = this.dependencies;
-        this.#snapshots.giveUpAll();
-        this.#backups.giveUpAll();
-        this.#incrementalBackups.giveUpAll();
+        this.#snapshots.abortAll();
+        this.#backups.abortAll();
+        this.#incrementalBackups.abortAll();
         this.#installing = true;
         return state.install(message.index, () => {
           this.#installing = false;
@@ -117,7 +117,7 @@ export class SnapshotHandler {
     const onChunk = (chunk: Uint8Array | undefined): void => {
       if (chunk !== undefined || sequence > 0 || (part?.offset ?? 0) > 0) return respond(chunk);
       // The receiver has begun again after a failure. A view can't go back, so Raft must offer a new one.
-      this.#snapshots.giveUp(to);
+      this.#snapshots.abort(to);
       respond(encodeSnapshotGone(transfer, sequence));
     };
     view.request(sequence, onChunk, part);
@@ -144,7 +144,7 @@ function backupRows(
   { store, stateMachine }: AppliedState,
   since: number,
   sinceIndex: number | undefined,
-): Omit<ChunkRowsOptions, "chunkBytesMax"> {
+): Omit<ChunkReaderOptions, "chunkBytesMax"> {
   if (since === 0) return { columns: FULL_BACKUP_COLUMNS, sentValue: withoutTokenKey };
   const leases = sinceIndex === undefined ? undefined : stateMachine.leasesChangedAfter(sinceIndex);
   return {

@@ -125,7 +125,7 @@ export class SnapshotStaging {
     const { index, term, revision, effectHash } = position;
     if (index !== snapshot.index || term !== snapshot.term) return `it is at index ${index} of term ${term}`;
     if (revision !== summary.revision || effectHash !== summary.effectHash) return "its effect hash differs";
-    if (membership.founded && !isSameConfiguration(membership.configuration, snapshot.configuration))
+    if (membership.isBootstrapped && !isSameConfiguration(membership.configuration, snapshot.configuration))
       return "its members differ";
     this.#incoming = undefined;
     this.#sealed = transfer;

@@ -73,7 +73,7 @@ describe("SnapshotView", () => {
       while (disk.loads.length > 0) disk.loads.pop()!();
       return responses.length;
     };
-    pace.requested();
+    pace.recordRequests();
     request(0, 1, 2, 3);
 
     expect([0, 3, 1, 3, 1].map(respondsAfter)).toEqual([1, 1, 2, 2, 3]);

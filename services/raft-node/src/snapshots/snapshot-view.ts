@@ -11,9 +11,9 @@ import {
   type PartRange,
 } from "@quorate/wire";
 import type { BackgroundPace } from "../disk/background-pace";
-import { ChunkRows, type ChunkRowsOptions } from "./chunk-rows";
+import { ChunkReader, type ChunkReaderOptions } from "./chunk-rows";
 
-export interface SnapshotViewOptions extends ChunkRowsOptions {
+export interface SnapshotViewOptions extends ChunkReaderOptions {
   readonly transfer: number;
   /** The newest chunks are kept in case the receiver requests them again. */
   readonly windowChunks: number;
@@ -31,7 +31,7 @@ interface ChunkRequest {
  */
 export class SnapshotView implements Disposable {
   readonly position: AppliedPosition;
-  readonly #source: ChunkRows;
+  readonly #source: ChunkReader;
   /** The last chunk of `#window` has the sequence `#produced - 1`. */
   readonly #window: Uint8Array[] = [];
   /** The waiting requests. The first one waits for the disk, or for the end of a pause. */
@@ -53,7 +53,7 @@ export class SnapshotView implements Disposable {
     },
   ) {
     this.position = dependencies.position;
-    this.#source = new ChunkRows(options, {
+    this.#source = new ChunkReader(options, {
       store: dependencies.store,
       loaded: () => this.#serveRequests(),
     });
@@ -125,6 +125,6 @@ export class SnapshotView implements Disposable {
       this.#pauseTimer = undefined;
       this.#serveRequests();
     };
-    this.#pauseTimer = background?.afterRest(resume, background.takeBulkRestMs());
+    this.#pauseTimer = background?.scheduleStep(resume, background.reserveBulkPauseMs());
   }
 }

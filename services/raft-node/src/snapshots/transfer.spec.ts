@@ -19,7 +19,7 @@ import { AppliedState } from "../disk/applied-state";
 import { SnapshotFetcher } from "./snapshot-fetcher";
 import { SnapshotHandler } from "./snapshot-handler";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
-import { snapshotServer } from "./chunk-servers";
+import { createSnapshotServer } from "./chunk-servers";
 
 const [SENDER, RECEIVER] = [0xa1n as MemberId, 0xa2n as MemberId];
 const CLUSTER = 0xc1n;
@@ -54,7 +54,7 @@ function build(options: { readonly rows: number; readonly tamper?: (chunk: Uint8
     server.respond(report.id, chunk && options.tamper ? options.tamper(chunk) : chunk);
   });
   const identity = { clusterId: CLUSTER };
-  const server = snapshotServer(
+  const server = createSnapshotServer(
     { ...identity, memberId: SENDER },
     { transport: sender.transport, subjects, applier: { tell: sender.tell }, clock: time },
   );
@@ -67,7 +67,7 @@ function build(options: { readonly rows: number; readonly tamper?: (chunk: Uint8
       report.kind === "snapshot-staged" ||
       report.kind === "snapshot-rejected"
     )
-      fetcher.report(report);
+      fetcher.handleReport(report);
   });
   const fetcher = new SnapshotFetcher(
     {

@@ -1,5 +1,5 @@
 import type { Revision } from "@quorate/mvcc";
-import { compactionSchedule, parseAutoCompaction, type ScheduledCompaction } from "./auto-compaction";
+import { createCompactionSchedule, parseAutoCompaction, type ScheduledCompaction } from "./auto-compaction";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -30,18 +30,18 @@ describe("parseAutoCompaction", () => {
   });
 });
 
-/** One call of `look` per line: time, revision, expected target, and whether the compaction works. */
+/** One call of `sample` per line: time, revision, expected target, and whether the compaction works. */
 type Look = readonly [at: number, revision: number, target: number | undefined, works?: boolean];
 
 function play(wanted: ScheduledCompaction, looks: readonly Look[]): void {
-  const schedule = compactionSchedule(wanted, 0);
+  const schedule = createCompactionSchedule(wanted, 0);
   for (const [at, revision, target, works = true] of looks) {
-    expect([at, schedule.look(revision as Revision, at)]).toEqual([at, target]);
+    expect([at, schedule.sample(revision as Revision, at)]).toEqual([at, target]);
     if (target !== undefined && works) schedule.succeeded(target as Revision, at);
   }
 }
 
-/** Calls `look` every `step`, with the revision `at / step`. `targets` lists the expected compactions. */
+/** Calls `sample` every `step`, with the revision `at / step`. `targets` lists the expected compactions. */
 function steady(step: number, count: number, targets: Readonly<Record<number, number>>): Look[] {
   return Array.from({ length: count + 1 }, (_, at) => [at * step, at + 1, targets[at]]);
 }
@@ -55,7 +55,7 @@ describe("the periodic schedule", () => {
     [24 * HOUR, 6 * MINUTE],
     [2000, 200],
   ])("with a period of %d ms takes a sample every %d ms", (periodMs, everyMs) => {
-    expect(compactionSchedule({ mode: "periodic", periodMs }, 0).everyMs).toBe(everyMs);
+    expect(createCompactionSchedule({ mode: "periodic", periodMs }, 0).everyMs).toBe(everyMs);
   });
 
   it("compacts each hour to the revision of an hour ago", () => {

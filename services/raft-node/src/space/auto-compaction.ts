@@ -53,7 +53,7 @@ export interface CompactionSchedule {
    *
    * @returns The revision that the leader must compact to now, if any.
    */
-  look(revision: Revision, now: number): Revision | undefined;
+  sample(revision: Revision, now: number): Revision | undefined;
   /**
    * The store was compacted to `revision`, by this leader or by a client. Until this call `sample` returns the same
    * revision again.
@@ -61,7 +61,7 @@ export interface CompactionSchedule {
   succeeded(revision: Revision, now: number): void;
 }
 
-export function compactionSchedule(setting: ScheduledCompaction, startedAt: number): CompactionSchedule {
+export function createCompactionSchedule(setting: ScheduledCompaction, startedAt: number): CompactionSchedule {
   return setting.mode === "periodic"
     ? new PeriodicSchedule(setting.periodMs, startedAt)
     : new RevisionSchedule(setting.revisions, setting.everyMs);
@@ -90,7 +90,7 @@ class PeriodicSchedule implements CompactionSchedule {
     this.#nextAt = startedAt + periodMs;
   }
 
-  look(revision: Revision, now: number): Revision | undefined {
+  sample(revision: Revision, now: number): Revision | undefined {
     this.#samples.push({ at: now, revision });
     let expiredCount = 0;
     while (expiredCount + 1 < this.#samples.length && this.#samples[expiredCount + 1]!.at <= now - this.periodMs) expiredCount += 1;
@@ -115,7 +115,7 @@ class RevisionSchedule implements CompactionSchedule {
     readonly everyMs: number,
   ) {}
 
-  look(revision: Revision): Revision | undefined {
+  sample(revision: Revision): Revision | undefined {
     const target = (revision - this.revisions) as Revision;
     return target > 0 && target > this.#compacted ? target : undefined;
   }

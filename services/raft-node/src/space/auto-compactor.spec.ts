@@ -4,7 +4,7 @@ import type { Role, Term } from "@quorate/raft";
 import type { Command } from "@quorate/state-machine";
 import { SILENT_LOGGER } from "@quorate/telemetry";
 import { decodeCommandBatch, encodeNodeResponse, type NodeResponse } from "@quorate/wire";
-import { compactionSchedule, type ScheduledCompaction } from "./auto-compaction";
+import { createCompactionSchedule, type ScheduledCompaction } from "./auto-compaction";
 import { Ticker } from "../messages/ticker";
 import { AutoCompactor } from "./auto-compactor";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
@@ -22,7 +22,7 @@ class Bench {
   outcome: NodeResponse | undefined = SUCCESS;
 
   constructor(wanted: ScheduledCompaction) {
-    const schedule = compactionSchedule(wanted, this.time.now());
+    const schedule = createCompactionSchedule(wanted, this.time.now());
     const compactor = new AutoCompactor({
       schedule,
       clock: this.time,

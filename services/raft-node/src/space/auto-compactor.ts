@@ -4,7 +4,7 @@ import { etcdserverpb } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { Logger } from "@quorate/telemetry";
 import { decodeNodeResponse } from "@quorate/wire";
-import { compactionSchedule, type ScheduledCompaction, type CompactionSchedule } from "./auto-compaction";
+import { createCompactionSchedule, type ScheduledCompaction, type CompactionSchedule } from "./auto-compaction";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { Ticker } from "../messages/ticker";
 
@@ -29,7 +29,7 @@ export class AutoCompactor {
   tick(): void {
     const { schedule, view, clock } = this.dependencies;
     const { raft, position } = view();
-    const target = schedule.look(position.revision, clock.now());
+    const target = schedule.sample(position.revision, clock.now());
     if (target === undefined || raft.role !== "leader") return;
     if (target <= position.compactRevision) return schedule.succeeded(target, clock.now());
     this.#compact(target);
@@ -62,12 +62,12 @@ export function proposeCompaction(
 }
 
 /** Creates the ticker that drives automatic compaction. It takes the first sample of the revision now, and the others once it is started. */
-export function autoCompactionTicker(
+export function createAutoCompactionTicker(
   setting: ScheduledCompaction,
   dependencies: Omit<AutoCompactorDependencies, "schedule"> & { readonly scheduler: Scheduler },
 ): Ticker {
   const { clock, scheduler } = dependencies;
-  const schedule = compactionSchedule(setting, clock.now());
+  const schedule = createCompactionSchedule(setting, clock.now());
   const compactor = new AutoCompactor({ ...dependencies, schedule });
   const tick = (): void => compactor.tick();
   tick();

@@ -4,7 +4,7 @@ import {
   estimateHistoryBytes,
   estimateRetainedBytes,
   nextCompactableAt,
-  spaceCompaction,
+  chooseCompactionRevision,
   withSample,
   type HistoryState,
   type HistorySample,
@@ -56,12 +56,12 @@ describe("spaceCompaction", () => {
       10,
     ],
   ])("%s", (_title, facts, expected) => {
-    expect(spaceCompaction(facts, POLICY)).toBe(expected);
+    expect(chooseCompactionRevision(facts, POLICY)).toBe(expected);
   });
 
   it("takes only a part of the history from before a start, and only after the least time", () => {
     const samples = [sample(0, 0, 0), sample(0, 80, 800)];
-    expect([59, 60].map((seconds) => spaceCompaction(factsAt(seconds, { samples }), POLICY))).toEqual([
+    expect([59, 60].map((seconds) => chooseCompactionRevision(factsAt(seconds, { samples }), POLICY))).toEqual([
       undefined,
       10,
     ]);

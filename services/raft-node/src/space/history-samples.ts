@@ -44,7 +44,7 @@ export interface HistoryState {
 }
 
 /** Compaction begins at this fraction of the quota, which is below the warning at four fifths. */
-export const COMPACTED_FROM = 0.75;
+export const COMPACTION_THRESHOLD = 0.75;
 /** A compaction frees this fraction of the quota more than it must, so that compactions are rare. */
 const EXTRA_FREE_FRACTION = 0.05;
 /** Writes go on while a compaction runs. So the bytes written in the last `ms` are added to the size of the store, which starts the compaction earlier. They count up to the fraction `fractionMax` of the quota. */
@@ -52,7 +52,7 @@ const LOOKAHEAD = { ms: 1000, fractionMax: 0.15 };
 const SAMPLES_MAX = 1024;
 
 /** Returns the revision to compact to now, if any: the oldest one that is likely to free enough, also for the quotas of prefixes. */
-export function spaceCompaction(
+export function chooseCompactionRevision(
   history: HistoryState,
   { quotaBytes, keptMs }: SpacePolicy,
 ): Revision | undefined {
@@ -60,7 +60,7 @@ export function spaceCompaction(
   // The last compaction is still deleting rows. Only when it is done does the size of the store show whether another one is needed.
   if (freedRevision < compactRevision) return undefined;
   const lookaheadBytes = Math.min(writtenSince(history, present.at - LOOKAHEAD.ms), LOOKAHEAD.fractionMax * quotaBytes);
-  const excessBytes = storedBytes + lookaheadBytes - COMPACTED_FROM * quotaBytes;
+  const excessBytes = storedBytes + lookaheadBytes - COMPACTION_THRESHOLD * quotaBytes;
   if (!(excessBytes > 0) && reliefRevision === undefined) return undefined;
   const oldEnough = samples.findLast(({ at }) => at <= present.at - keptMs);
   if (oldEnough === undefined) return undefined;

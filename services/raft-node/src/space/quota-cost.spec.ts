@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { etcdserverpb } from "@quorate/protocol";
-import { around } from "@quorate/testing";
+import { boundaryValues } from "@quorate/testing";
 import { encodeCommandBatch, type RawCommand } from "@quorate/wire";
 import { costOfBatch, costOfBatchMax } from "./quota-cost";
 
@@ -38,7 +38,7 @@ describe("what requests cost", () => {
   });
 
   // At each of these sizes the length field grows by one byte.
-  it.each(around(2 ** 7, 2 ** 14, 2 ** 20))("counts every byte of a key, a value and both: %i", (size) => {
+  it.each(boundaryValues(2 ** 7, 2 ** 14, 2 ** 20))("counts every byte of a key, a value and both: %i", (size) => {
     const sizes = [
       [size, 0],
       [0, size],

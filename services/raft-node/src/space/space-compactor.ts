@@ -18,7 +18,7 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { Logger } from "@quorate/telemetry";
-import { isHistoryToBlame, reservedStoreBytes, type Room } from "@quorate/wire";
+import { wouldCompactionHelp, reservedStoreBytes, type StoreCapacity } from "@quorate/wire";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { proposeCompaction } from "./auto-compactor";
 import {
@@ -26,7 +26,7 @@ import {
   estimateHistoryBytes,
   estimateRetainedBytes,
   nextCompactableAt,
-  spaceCompaction,
+  chooseCompactionRevision,
   withSample,
   type HistoryState,
   type HistorySample,
@@ -44,7 +44,7 @@ export interface SpaceCompactorDependencies {
   /** How old some past revisions are, as the member's timeline knows it at the start. */
   readonly historyAges: readonly RevisionAge[];
   /** Called on every member when the free space has changed noticeably. The leader passes it on to the gateways. */
-  readonly roomChanged: (freeSpace: () => Room) => void;
+  readonly freeSpaceChanged: (freeSpace: () => StoreCapacity) => void;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -74,7 +74,7 @@ export class SpaceCompactor {
   #freedAt: number;
   /** The size of the store at the last call of `check`. */
   #bytesAtLastCheck = 0;
-  #lastNotice: { readonly room: Omit<Room, "waitMs">; readonly roomAt: number } | undefined;
+  #lastNotice: { readonly room: Omit<StoreCapacity, "waitMs">; readonly roomAt: number } | undefined;
   #proposed = { revision: 0, at: -Infinity };
   readonly #loggedAt = { success: -Infinity, failure: -Infinity };
   /** The cost of the proposals that are not applied yet. */
@@ -99,7 +99,7 @@ export class SpaceCompactor {
   }
 
   /** The bytes that no compaction may free now. */
-  get keptBytes(): number {
+  get retainedBytes(): number {
     return estimateRetainedBytes(this.#historyState(), this.policy);
   }
 
@@ -114,7 +114,7 @@ export class SpaceCompactor {
     this.#uncountedBytes = undefined;
     this.#writtenBytes += Math.max(0, size.storedBytes - before.storedBytes);
     if (size.compactRevision > before.compactRevision) this.#freedAt = this.dependencies.clock.now();
-    if (this.#hasChanged) this.look();
+    if (this.#hasChanged) this.check();
   }
 
   /** Called after a snapshot has replaced the state. */
@@ -129,17 +129,17 @@ export class SpaceCompactor {
     this.#size = { ...this.#size, storedBytes };
     this.#freedRevision = freedRevision;
     this.#freedAt = this.dependencies.clock.now();
-    if (isDone || this.#hasChanged) this.look();
+    if (isDone || this.#hasChanged) this.check();
   }
 
   /** Takes a sample, notifies the gateways, and compacts, each if it is due. It must also be called regularly, because history grows old without a change of the store. */
-  look(): void {
+  check(): void {
     this.#bytesAtLastCheck = this.#size.storedBytes;
     this.#sample();
     const history = this.#historyState();
     this.#notifyGateways(history);
     const isStalled = history.present.at - this.#freedAt > STALLED_MS;
-    const target = spaceCompaction(
+    const target = chooseCompactionRevision(
       isStalled ? { ...history, freedRevision: history.compactRevision } : history,
       this.policy,
     );
@@ -169,7 +169,7 @@ export class SpaceCompactor {
     if (!isFarFromQuota && cost > SMALL_PROPOSAL_FRACTION * leftBytes) {
       const historyBytes = estimateHistoryBytes(this.#historyState());
       const isShort = leftBytes - cost < reservedStoreBytes({ historyBytes, freeBytes }) / 2;
-      if (isShort && isHistoryToBlame(historyBytes + inFlightBytes, quotaBytes) && !this.#hasAlarm)
+      if (isShort && wouldCompactionHelp(historyBytes + inFlightBytes, quotaBytes) && !this.#hasAlarm)
         return undefined;
     }
     pending.bytes += cost;
@@ -237,7 +237,7 @@ export class SpaceCompactor {
     if (!hasChanged) return;
     const room = { ...this.policy, revision: history.present.revision, freeBytes, historyBytes };
     this.#lastNotice = { room, roomAt: compactableAt };
-    const { roomChanged, clock } = this.dependencies;
+    const { freeSpaceChanged: roomChanged, clock } = this.dependencies;
     roomChanged(() => ({ ...room, waitMs: Math.max(0, Math.ceil(compactableAt - clock.now())) }));
   }
 

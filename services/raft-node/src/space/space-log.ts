@@ -27,9 +27,9 @@ export class SpaceLog {
   /**
    * Logs the alarms that were raised or cleared since the last call.
    *
-   * @param alarms The active alarms. Those that were active before the start count as raised.
+   * @param logAlarmChanges The active alarms. Those that were active before the start count as raised.
    */
-  alarms(alarms: readonly Alarm[]): void {
+  logAlarmChanges(alarms: readonly Alarm[]): void {
     const before = this.#alarms;
     if (alarms.length === 0 && before.length === 0) return;
     this.#alarms = alarms;
@@ -41,7 +41,7 @@ export class SpaceLog {
       });
   }
 
-  size(usedBytes: number, status: SpaceFacts, prefix: () => string | undefined, now: number): void {
+  warnIfFilling(usedBytes: number, status: SpaceFacts, prefix: () => string | undefined, now: number): void {
     const { quotaBytes } = this;
     const level = WARNING_FRACTIONS.filter((fraction) => usedBytes > fraction * quotaBytes).length;
     if (level <= this.#lastWarning.level && now - this.#lastWarning.at < REPEAT_MS) return;

@@ -9,13 +9,13 @@ import {
   decodeNodeResponse,
   encodeCommandBatch,
   encodeNodeResponse,
-  type Room,
+  type StoreCapacity,
 } from "@quorate/wire";
 import type { ApplierMessage } from "../messages/applier-messages";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import type { AutoCompaction } from "./auto-compaction";
 import { revisionAges } from "../timeline/revision-spans";
-import { Space } from "./space";
+import { SpaceMonitor } from "./space";
 
 const QUOTA_BYTES = 1_000_000;
 const SPACE: AutoCompaction = { mode: "space", keptMs: 60_000 };
@@ -30,12 +30,12 @@ class Bench {
   readonly time = new VirtualTime();
   readonly lines: string[] = [];
   readonly proposals: Extract<RaftMessage, { kind: "propose" }>[] = [];
-  readonly space: Space;
+  readonly space: SpaceMonitor;
   readonly raft = {
     tell: (message: RaftMessage) => void (message.kind === "propose" && this.proposals.push(message)),
   };
   role: Role = "leader";
-  room: Room | undefined;
+  room: StoreCapacity | undefined;
   alarms: Alarm[] = [];
   liveBytes = 0;
   reliefRevision: number | undefined;
@@ -52,7 +52,7 @@ class Bench {
       view: () =>
         ({ raft: { role: this.role, term: 7 }, condition: { alarms: this.alarms } }) as unknown as NodeView,
       liveBytes: () => this.liveBytes,
-      roomChanged: (room: () => Room) => void (this.room = room()),
+      freeSpaceChanged: (room: () => StoreCapacity) => void (this.room = room()),
       historyAges: revisionAges(
         before?.writes.map(({ at }, index) => [index + 1, index + 1, at, at] as const) ?? [],
         before?.time.now() ?? 0,
@@ -60,7 +60,7 @@ class Bench {
       clock: this.time,
       logger: { ...SILENT_LOGGER, info: note, warn: note },
     };
-    this.space = new Space({ quotaBytes: QUOTA_BYTES, autoCompaction }, dependencies, this.store);
+    this.space = new SpaceMonitor({ quotaBytes: QUOTA_BYTES, autoCompaction }, dependencies, this.store);
     this.space.start();
   }
 
@@ -75,7 +75,7 @@ class Bench {
 
   /** Writes once a second, and carries out the compactions that the member proposes. */
   run(seconds: number, bytes: number, key = (_at: number) => "/jobs/report"): void {
-    const applier = this.space.sampling({ tell: () => undefined });
+    const applier = this.space.withKeySampling({ tell: () => undefined });
     for (let at = 0; at < seconds; at += 1) {
       this.time.advance(1000);
       const entries = [{ type: "command", data: putOf(key(at), bytes) } as Entry];
@@ -104,7 +104,7 @@ class Bench {
       span: undefined,
     };
     this.space
-      .guarding(this.raft)
+      .withAdmissionControl(this.raft)
       .tell({ kind: "propose", expectedTerm: 7 as Term, data: putOf("k", bytes), requester });
     if (refusal !== undefined) expect(refusal).toMatchObject({ refusal: { reason: "overloaded" } });
     return refusal === undefined;

@@ -8,8 +8,8 @@ import { SpaceCompactor, type SpaceCompactorDependencies } from "./space-compact
 import type { StoreSize } from "./history-samples";
 import { SpaceForecast } from "./space-forecast";
 import { SpaceLog } from "./space-log";
-import { WrittenPrefix } from "./written-prefix";
-import { refusal } from "../messages/node-answers";
+import { HotPrefixSampler } from "./written-prefix";
+import { encodeRefusalResponse } from "../messages/node-answers";
 
 interface StoreState {
   readonly position: AppliedPosition;
@@ -22,10 +22,10 @@ const CHECK_EVERY_FRACTION = 0.01;
 const CLIENT_COMPACTION_MS = 3_600_000;
 
 /** Follows the size of the store: warns before it is full, and keeps its history within the quota in the mode "space". */
-export class Space {
+export class SpaceMonitor {
   readonly #compactor: SpaceCompactor | undefined;
   readonly #forecast: SpaceForecast;
-  readonly #prefix: WrittenPrefix;
+  readonly #prefix: HotPrefixSampler;
   readonly #log: SpaceLog;
   #storedBytes: number;
   #bytesAtLastCheck = 0;
@@ -38,20 +38,20 @@ export class Space {
       readonly autoCompaction: AutoCompaction | undefined;
     },
     private readonly dependencies: SpaceCompactorDependencies,
-    private readonly opened: StoreState,
+    private readonly initialStore: StoreState,
   ) {
     const { quotaBytes, autoCompaction } = options;
     if (autoCompaction?.mode === "space" && Number.isFinite(quotaBytes))
       this.#compactor = new SpaceCompactor(
         { quotaBytes, keptMs: autoCompaction.keptMs },
         dependencies,
-        toStoreSize(opened),
+        toStoreSize(initialStore),
       );
     this.#forecast = new SpaceForecast(quotaBytes);
-    this.#prefix = new WrittenPrefix(quotaBytes);
+    this.#prefix = new HotPrefixSampler(quotaBytes);
     this.#log = new SpaceLog(quotaBytes, dependencies.logger);
-    this.#storedBytes = opened.condition.storedBytes;
-    this.#compactedAt = opened.position.compactRevision > 0 ? dependencies.clock.now() : -Infinity;
+    this.#storedBytes = initialStore.condition.storedBytes;
+    this.#compactedAt = initialStore.position.compactRevision > 0 ? dependencies.clock.now() : -Infinity;
   }
 
   get status(): SpaceFacts {
@@ -64,12 +64,12 @@ export class Space {
   }
 
   start(): void {
-    this.#log.alarms(this.opened.condition.alarms);
+    this.#log.logAlarmChanges(this.initialStore.condition.alarms);
     this.tick();
   }
 
   tick(): void {
-    this.#compactor?.look();
+    this.#compactor?.check();
     this.#check();
   }
 
@@ -96,7 +96,7 @@ export class Space {
   }
 
   /** Wraps the applier's address, so that the keys of committed entries are sampled for {@link growingPrefix}. */
-  sampling(applier: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
+  withKeySampling(applier: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
     return {
       tell: (message) => {
         if (message.kind === "apply") this.#prefix.committed(message.entries);
@@ -106,7 +106,7 @@ export class Space {
   }
 
   /** Wraps Raft's address, so that each proposal of a gateway must pass {@link SpaceCompactor.admit}. */
-  guarding(raft: ActorRef<RaftMessage>): ActorRef<RaftMessage> {
+  withAdmissionControl(raft: ActorRef<RaftMessage>): ActorRef<RaftMessage> {
     const compactor = this.#compactor;
     if (compactor === undefined) return raft;
     return {
@@ -118,20 +118,20 @@ export class Space {
         // Raft's own refusal sends the gateway to the leader.
         if (role !== "leader") return raft.tell(message);
         message.requester.span?.end("overloaded");
-        message.requester.respond(refusal("overloaded", { term, leader }));
+        message.requester.respond(encodeRefusalResponse("overloaded", { term, leader }));
       },
     };
   }
 
   /** The bytes on which the forecast and the warnings are based. In the mode "space" they exclude the history that may be compacted when needed. */
   get #retainedBytes(): number {
-    return this.#compactor?.keptBytes ?? this.#storedBytes;
+    return this.#compactor?.retainedBytes ?? this.#storedBytes;
   }
 
   #changed({ storedBytes, alarms }: StoreCondition): void {
     this.#storedBytes = storedBytes;
     if (Math.abs(storedBytes - this.#bytesAtLastCheck) > CHECK_EVERY_FRACTION * this.options.quotaBytes) this.#check();
-    this.#log.alarms(alarms);
+    this.#log.logAlarmChanges(alarms);
   }
 
   #check(): void {
@@ -140,7 +140,7 @@ export class Space {
     const bytes = this.#retainedBytes;
     this.#bytesAtLastCheck = this.#storedBytes;
     this.#forecast.recordSize(bytes, now);
-    this.#log.size(this.#storedBytes, this.#statusAt(bytes, now), () => this.#prefix.name, now);
+    this.#log.warnIfFilling(this.#storedBytes, this.#statusAt(bytes, now), () => this.#prefix.name, now);
   }
 
   #statusAt(keptBytes: number, now: number): SpaceFacts {

@@ -17,7 +17,7 @@ type Put = Extract<RequestOp, { kind: "put" }>["request"];
  * Finds the prefix that gets most of the written bytes, from samples of the log. The sizes of prefixes can't tell that: a key that is
  * rewritten again and again fills the store with history, while its prefix keeps its size.
  */
-export class WrittenPrefix {
+export class HotPrefixSampler {
   /** The sampled keys as binary strings, oldest first. */
   readonly #keys: string[] = [];
   readonly #spacingBytes: number;

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { VirtualTime } from "@quorate/base";
 import { createLogger } from "@quorate/telemetry";
-import { Ballast, BALLAST_FILE, giveUpBallast, trimBallastAtStart } from "./ballast";
+import { Ballast, BALLAST_FILE, deleteBallast, trimBallastAtStart } from "./ballast";
 
 const MIB = 1024 * 1024;
 const BYTES = 3 * MIB;
@@ -33,7 +33,7 @@ function build(free: number) {
 describe("a ballast", () => {
   it("consists of bytes that can't be compressed, and is kept at the next start", async () => {
     const { ballast, startsAgain, size, path } = build(100 * MIB);
-    await ballast().look();
+    await ballast().growIfPossible();
     expect(size()).toBe(BYTES);
     expect(new Set(readFileSync(path).subarray(0, 4096)).size).toBeGreaterThan(100);
     expect(statSync(path).mode & 0o777).toBe(0o600);
@@ -45,25 +45,25 @@ describe("a ballast", () => {
 
   it("is not written if it would take more than a quarter of the free space", async () => {
     const { ballast, disk, size } = build(4 * BYTES - 1);
-    await ballast().look();
+    await ballast().growIfPossible();
     expect(size()).toBeUndefined();
 
     disk.free = 4 * BYTES;
-    await ballast().look();
+    await ballast().growIfPossible();
     expect(size()).toBe(BYTES);
   });
 
   it("is deleted at a start with less free space than its size, and written again when there is room", async () => {
     const { ballast, startsAgain, disk, size } = build(100 * MIB);
-    await ballast().look();
+    await ballast().growIfPossible();
     disk.free = BYTES - 1;
     startsAgain();
     expect(size()).toBeUndefined();
-    await ballast().look();
+    await ballast().growIfPossible();
     expect(size()).toBeUndefined();
 
     disk.free = 100 * MIB;
-    await ballast().look();
+    await ballast().growIfPossible();
     expect(size()).toBe(BYTES);
   });
 
@@ -72,19 +72,19 @@ describe("a ballast", () => {
     writeFileSync(path, new Uint8Array(MIB));
     await using stopped = ballast();
     await stopped[Symbol.asyncDispose]();
-    await stopped.look();
+    await stopped.growIfPossible();
     expect(size()).toBe(MIB);
-    await ballast().look();
+    await ballast().growIfPossible();
     expect(size()).toBe(BYTES);
 
     disk.free = BYTES - 1;
-    await ballast(50 * MIB).look();
+    await ballast(50 * MIB).growIfPossible();
     expect(size()).toBe(BYTES);
   });
 
   it("shrinks to a smaller size, or disappears", async () => {
     const { ballast, startsAgain, size } = build(100 * MIB);
-    await ballast().look();
+    await ballast().growIfPossible();
     startsAgain(MIB);
     expect(size()).toBe(MIB);
     startsAgain(0);
@@ -93,16 +93,16 @@ describe("a ballast", () => {
 
   it("is deleted once by a member that could not start", async () => {
     const { ballast, dataDir, logger, size } = build(100 * MIB);
-    await ballast().look();
-    giveUpBallast(dataDir, logger);
-    giveUpBallast(dataDir, logger);
+    await ballast().growIfPossible();
+    deleteBallast(dataDir, logger);
+    deleteBallast(dataDir, logger);
     expect(size()).toBeUndefined();
   });
 
   it("may fail without ending the process", async () => {
     const { dataDir, ballast } = build(100 * MIB);
     rmSync(dataDir, { recursive: true });
-    await expect(ballast().look()).resolves.toBeUndefined();
+    await expect(ballast().growIfPossible()).resolves.toBeUndefined();
     roots.pop();
   });
 });

@@ -23,7 +23,7 @@ export interface BallastDependencies {
 }
 
 /** How often free space is checked, in milliseconds. */
-export const BALLAST_LOOK_MS = 10_000;
+export const BALLAST_CHECK_MS = 10_000;
 /** The ballast takes at most this fraction of the free space, so that it does not fill the disk itself. */
 const FREE_FRACTION_MAX = 1 / 4;
 /** The file is written and synced in steps of this size, so that the syncs of the log wait for one step at most. */
@@ -48,15 +48,15 @@ export class Ballast implements AsyncDisposable {
   /** Checks for free space until it is disposed of. */
   start(): void {
     if (this.options.ballastBytes === 0) return;
-    this.#timer = this.dependencies.clock.setTimer(BALLAST_LOOK_MS, () => {
-      this.#growing = this.look().finally(() => {
+    this.#timer = this.dependencies.clock.setTimer(BALLAST_CHECK_MS, () => {
+      this.#growing = this.growIfPossible().finally(() => {
         if (!this.#stopped) this.start();
       });
     });
   }
 
   /** Grows the ballast to its full size, if there is enough free space. Never throws, because a member can run without a ballast. */
-  async look(): Promise<void> {
+  async growIfPossible(): Promise<void> {
     const { dataDir, ballastBytes } = this.options;
     const { logger } = this.dependencies;
     const path = join(dataDir, BALLAST_FILE);
@@ -111,7 +111,7 @@ export function trimBallastAtStart(
   const size = sizeOf(path);
   if (size === 0) return;
   const free = dependencies.freeBytes?.(dataDir) ?? inspectFileSystem(dataDir).freeBytes;
-  if (free < ballastBytes) return giveUpBallast(dataDir, dependencies.logger);
+  if (free < ballastBytes) return deleteBallast(dataDir, dependencies.logger);
   if (size > ballastBytes) {
     if (ballastBytes === 0) rmSync(path);
     else truncateSync(path, ballastBytes);
@@ -119,7 +119,7 @@ export function trimBallastAtStart(
 }
 
 /** Frees the space of the ballast for the next start. Does nothing if there is no ballast. */
-export function giveUpBallast(dataDir: string, logger: Logger): void {
+export function deleteBallast(dataDir: string, logger: Logger): void {
   const path = join(dataDir, BALLAST_FILE);
   if (!existsSync(path)) return;
   const bytes = sizeOf(path);

@@ -19,7 +19,7 @@ export interface ConnectDependencies {
   /** Returns the node's status, or `undefined` until the node runs. */
   readonly status: () => NodeStatus | undefined;
   /** Transfers the leadership, if this member has it. */
-  readonly handOver: () => Promise<void>;
+  readonly transferLeadership: () => Promise<void>;
 }
 
 export interface Connections {
@@ -30,7 +30,7 @@ export interface Connections {
 }
 
 /** How long a transfer of the leadership may take, in milliseconds. */
-export function handOverMs({ electionTimeoutMs }: NodeOptions): number {
+export function leadershipTransferMs({ electionTimeoutMs }: NodeOptions): number {
   return TRANSFER_ELECTION_TIMEOUTS * electionTimeoutMs;
 }
 
@@ -44,7 +44,7 @@ export async function connectAndLockId(
   stack: AsyncDisposableStack,
   dependencies: ConnectDependencies,
 ): Promise<Connections> {
-  const { status, handOver: transferLeadership } = dependencies;
+  const { status, transferLeadership } = dependencies;
   // A follower leaves a broker in lame duck mode at once. A leader waits until the followers have reconnected, and then transfers the leadership, so that the new leader's messages reach them.
   const leaveGracefully = async (): Promise<void> => {
     if (status()?.leader !== options.memberId) return;
@@ -64,7 +64,7 @@ function connect(
   { logger, denied, directLink }: ConnectDependencies,
   connection: Pick<BrokerConnectionOptions, "purpose" | "beforeMove">,
 ): Promise<Transport> {
-  const moveWithinMs = handOverMs(options) + options.electionTimeoutMs;
+  const moveWithinMs = leadershipTransferMs(options) + options.electionTimeoutMs;
   const retryOptions = { waitMs: options.brokerWaitMs, logger, denied };
   const scope = { clusterIdentity: { clusterId: options.clusterId, mark: options.lineage?.mark } };
   return connectToBroker(options, { ...connection, ...retryOptions, moveWithinMs, directLink, scope });

@@ -1,15 +1,15 @@
 import { hexId } from "@quorate/base";
 import { membersOf } from "@quorate/quorum";
-import { connectService, type ServiceConnection } from "@quorate/service";
+import { connectService, type ServiceConnectionOptions } from "@quorate/service";
 import type { Logger } from "@quorate/telemetry";
 import type { DirectLinkProvider, Transport } from "@quorate/transport";
 import type { ConnectRetryOptions } from "@quorate/transport-nats";
 import type { LogStart } from "@quorate/storage";
 import { encodePeerEnvelope, Subjects } from "@quorate/wire";
-import type { GivenNodeOptions, NodeOptions } from "../options";
+import type { ParsedNodeOptions, NodeOptions } from "../options";
 
 export interface BrokerConnectionOptions
-  extends ConnectRetryOptions, Pick<ServiceConnection, "purpose" | "beforeMove" | "moveWithinMs" | "scope"> {
+  extends ConnectRetryOptions, Pick<ServiceConnectionOptions, "purpose" | "beforeMove" | "moveWithinMs" | "scope"> {
   /** Carries some of the messages without the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
 }
@@ -20,7 +20,7 @@ export interface BrokerConnectionOptions
  * @throws As {@link connectService} does.
  */
 export function connectToBroker(
-  { memberId, ...options }: GivenNodeOptions & { readonly memberId: bigint | undefined },
+  { memberId, ...options }: ParsedNodeOptions & { readonly memberId: bigint | undefined },
   { waitMs, logger, denied, directLink, ...connection }: BrokerConnectionOptions,
 ): Promise<Transport> {
   return connectService(

@@ -1,7 +1,7 @@
 import { InvariantError } from "@quorate/base";
 import { BrokerUnreachableError, TransportConfigurationError } from "@quorate/transport-nats";
 import { StorageFullError, StorageOpenError, StorageWriteError } from "@quorate/storage";
-import { startExitCode, unexpectedEnd } from "./exit-reasons";
+import { startExitCode, describeFatalError } from "./exit-reasons";
 
 const systemError = (code: string): Error => Object.assign(new Error(`${code}: it failed`), { code });
 
@@ -35,6 +35,6 @@ describe("unexpectedEnd", () => {
     [new StorageWriteError("A write to /d failed"), /^a bug: A write to \/d failed$/, 70],
     [new InvariantError("terms rise"), /^a bug: Invariant broken: terms rise$/, 71],
   ])("explains %s", (error, text, code) => {
-    expect(unexpectedEnd("a bug", error)).toEqual({ text: expect.stringMatching(text), code });
+    expect(describeFatalError("a bug", error)).toEqual({ text: expect.stringMatching(text), code });
   });
 });

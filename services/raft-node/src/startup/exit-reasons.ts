@@ -33,7 +33,7 @@ export function startExitCode(error: Error): number {
   if (hasCode(error, "join-refused")) return EXIT.brokerDenied;
   if (hasCode(error, "join-unanswered")) return EXIT.brokerUnavailable;
   if (hasCode(error, "member-claimed")) return EXIT.alreadyRunning;
-  if (isTooOld(error)) return EXIT.unsupportedVersion;
+  if (isBuildTooOld(error)) return EXIT.unsupportedVersion;
   if (hasCode(error, "storage-locked")) return EXIT.alreadyRunning;
   if (isDiskFull(error) || hasCode(error, "storage-write")) return EXIT.storageFailed;
   if (RESOURCE_SHORTAGE.test(error.message)) return EXIT.storageFailed;
@@ -43,7 +43,7 @@ export function startExitCode(error: Error): number {
 }
 
 /** Whether a newer build has written the log, the state or an entry. */
-export function isTooOld(error: Error): boolean {
+export function isBuildTooOld(error: Error): boolean {
   return hasCode(error, "unsupported-version");
 }
 
@@ -55,7 +55,7 @@ function hasCode(error: Error, code: string): boolean {
  * Returns the last log line of a member that can't go on, and its exit code. Errors of other threads arrive as copies
  * without their class.
  */
-export function unexpectedEnd(context: string, error: Error): { readonly text: string; readonly code: number } {
+export function describeFatalError(context: string, error: Error): { readonly text: string; readonly code: number } {
   const { name, message } = error;
   if (hasCode(error, "storage-full")) return { text: message, code: EXIT.storageFailed };
   if (isDiskFull(error)) {

@@ -2,10 +2,10 @@ import { randomInt } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock, systemScheduler, type ActorRef } from "@quorate/base";
-import { awaitedRecovery } from "@quorate/lineage";
+import { missingRecoveryEntry } from "@quorate/lineage";
 import { LOG_DIRECTORY, ensureDirectoryId } from "@quorate/member-folder";
 import type { EntryId } from "@quorate/raft";
-import type { LogFoundation, LogStart } from "@quorate/storage";
+import type { LogBootstrap, LogStart } from "@quorate/storage";
 import { DatabaseReadLock } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
 import { ReaderFallback } from "../answers/reader-fallback";
@@ -15,12 +15,12 @@ import { announceCorruption } from "./connect-to-broker";
 import { CorruptStateError, isCorruption } from "../disk/damage";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";
-import type { LogFindings } from "../threads/log-writer-port";
+import type { OpenedLog } from "../threads/log-writer-port";
 import {
   startApplier,
   startLogWriter,
   startReader,
-  type ApplierFindings,
+  type OpenedState,
   type ApplierThread,
   type LogWriterThread,
 } from "../threads/start-threads";
@@ -42,7 +42,7 @@ export interface OpenDataDependencies {
 }
 
 /** The log and the applied state of a member, each behind its thread. */
-export interface OpenData extends ApplierFindings {
+export interface OpenData extends OpenedState {
   readonly logWriter: ActorRef<LogWriterMessage>;
   readonly applier: ActorRef<ApplierMessage>;
   /** The liveness signals of both threads, by name. */
@@ -87,9 +87,9 @@ export async function openData(
     throw new CorruptStateError(message, isOnlyVoter && logState.start.compacted.index > 0);
   });
   const decision: StartDecision = decideStart(options.dataDir, { ...logState, ...state });
-  const { incarnation, hardState, promised: repairTarget } = decision;
+  const { incarnation, hardState, repairTarget } = decision;
   const recoveryEntry =
-    options.lineage && (awaitedRecovery(options.lineage, lastLogPosition(logState.start).at) as EntryId | undefined);
+    options.lineage && (missingRecoveryEntry(options.lineage, lastLogPosition(logState.start).at) as EntryId | undefined);
   const isRecoveryEntryLater = recoveryEntry !== undefined && recoveryEntry.term > (repairTarget?.at.term ?? 0);
   return {
     ...state,
@@ -139,7 +139,7 @@ function initialLogContents({
   name,
   initialCluster,
   dataDir,
-}: NodeOptions): LogFoundation {
+}: NodeOptions): LogBootstrap {
   const log = join(dataDir, LOG_DIRECTORY);
   // An earlier start may have ended while the engine created its first files.
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
@@ -193,7 +193,7 @@ function openState(
 }
 
 /** Logs corruption that the engine would skip silently. */
-function logCorruption({ corruptWal, anchor }: LogFindings, logger: Logger): void {
+function logCorruption({ corruptWal, anchor }: OpenedLog, logger: Logger): void {
   for (const corruption of corruptWal) {
     if (corruption.kind === "rot")
       logger.error("the write-ahead log is corrupt: intact records after a corrupt one are dropped", {

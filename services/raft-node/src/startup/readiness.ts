@@ -1,4 +1,4 @@
-import { brokerCheck, instantCheck, type HealthCheck } from "@quorate/http-server";
+import { brokerCheck, synchronousCheck, type HealthCheck } from "@quorate/http-server";
 import { tryDecode } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
@@ -66,7 +66,7 @@ export function nodeReadiness(
       });
     },
   };
-  const serving = instantCheck("serving", () =>
+  const serving = synchronousCheck("serving", () =>
     isServing()
       ? undefined
       : "its log or its state is incomplete, or is still being compared with the other members",

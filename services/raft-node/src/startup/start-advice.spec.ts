@@ -1,7 +1,7 @@
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import { startNatsServer, type NatsServer } from "@quorate/testing";
 import type { NodeMember } from "@quorate/wire";
-import { startAdvice } from "./start-advice";
+import { collectStartAdvice } from "./start-advice";
 
 function members(voters: number, learners = 0): NodeMember[] {
   return Array.from(
@@ -20,7 +20,7 @@ describe("the advice for the operator of a member", () => {
   afterAll(() => broker.stop());
 
   async function texts(voters: number, learners: number, quotaBytes = 1): Promise<string> {
-    const found = await startAdvice(
+    const found = await collectStartAdvice(
       { dataDir: __dirname, natsUrl: [broker.url], quotaBytes, autoHeal: true },
       { members: members(voters, learners), dbSizeBytes: 0 },
     );

@@ -7,7 +7,7 @@ import {
   type Advice,
 } from "@quorate/options";
 import { hasVote } from "@quorate/quorum";
-import { independentBrokers, type BrokerTlsSettings } from "@quorate/transport-nats";
+import { countIndependentBrokers, type BrokerTlsSettings } from "@quorate/transport-nats";
 import type { NodeStatus } from "@quorate/wire";
 import type { NodeOptions } from "../options";
 
@@ -17,7 +17,7 @@ const BROKER_TIMEOUT_MS = 2000;
  * Returns warnings for the operator of a member that has just started. Never throws, because no warning may keep a
  * member from serving.
  */
-export async function startAdvice(
+export async function collectStartAdvice(
   options: Pick<NodeOptions, "dataDir" | "natsUrl" | "quotaBytes" | "witness"> &
     BrokerTlsSettings & {
       readonly autoHeal?: boolean;
@@ -25,7 +25,7 @@ export async function startAdvice(
   status: Pick<NodeStatus, "members" | "dbSizeBytes" | "witness">,
 ): Promise<Advice[]> {
   const voters = status.members.filter(hasVote).length;
-  const brokers = await independentBrokers(options.natsUrl, BROKER_TIMEOUT_MS, options);
+  const brokers = await countIndependentBrokers(options.natsUrl, BROKER_TIMEOUT_MS, options);
   const hasWitness = (options.witness ?? status.witness) !== undefined;
   const candidates = [
     voterCountAdvice(voters, hasWitness),

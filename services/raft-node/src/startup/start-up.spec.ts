@@ -1,7 +1,7 @@
 import type { Configuration, Entry, EntryId, LogIndex, MemberId, Term } from "@quorate/raft";
-import { UNFOUNDED } from "@quorate/state-machine";
+import { EMPTY_MEMBERSHIP } from "@quorate/state-machine";
 import type { AnchorRecord, LogStart } from "@quorate/storage";
-import { decideStart, type StartDecision, type StartFindings } from "./start-up";
+import { decideStart, type StartDecision, type StoredState } from "./start-up";
 
 const SELF = 1n as MemberId;
 const CLUSTER = 0xc1n;
@@ -29,7 +29,7 @@ interface Given {
 }
 
 /** A log of term 3 that ends at 100 and is applied up to 90, unless `given` differs. */
-function findings(given: Given): StartFindings {
+function findings(given: Given): StoredState {
   const { log = id(3, 100), compacted = id(0, 0), logTerm = 3, logVote, anchor, inLog } = given;
   const applied = given.applied ?? id(3, Math.min(log.index, 90));
   const tail = log.index > compacted.index ? [{ ...log, chain: chainOf(log) } as Entry] : [];
@@ -71,13 +71,13 @@ function findings(given: Given): StartFindings {
       revision: 1,
       compactRevision: -1,
       effectHash: 0,
-    } as unknown as StartFindings["position"],
-    membership: UNFOUNDED,
+    } as unknown as StoredState["position"],
+    membership: EMPTY_MEMBERSHIP,
   };
 }
 
 const decide = (given: Given): StartDecision => decideStart("/data/n1", findings(given));
-const lost = (given: Given): EntryId | undefined => decide(given).promised?.at;
+const lost = (given: Given): EntryId | undefined => decide(given).repairTarget?.at;
 
 describe("How a member may start", () => {
   it("is normal if its log reaches its anchor, or is longer", () => {
@@ -86,13 +86,13 @@ describe("How a member may start", () => {
       expect(decision).toEqual({
         incarnation: 5,
         hardState: findings({}).start.hardState,
-        promised: undefined,
+        repairTarget: undefined,
       });
     }
   });
 
   it("is in repair mode, if the log ends before the anchor, until it is as long again", () => {
-    expect(decide({ log: id(3, 99), anchor: { last: id(3, 100) } }).promised).toEqual({
+    expect(decide({ log: id(3, 99), anchor: { last: id(3, 100) } }).repairTarget).toEqual({
       at: id(3, 100),
       chain: chainOf(id(3, 100)),
     });
@@ -136,7 +136,7 @@ describe("How a member may start", () => {
     });
 
     expect(decision.hardState).toEqual({ term: 5, vote: 3n, commit: 80 });
-    expect(decision.promised).toEqual({ at: id(5, 0), chain: undefined });
+    expect(decision.repairTarget).toEqual({ at: id(5, 0), chain: undefined });
   });
 
   it("is refused if log and anchor have different votes in one term", () => {
@@ -163,8 +163,8 @@ describe("How a member may start", () => {
   it("is refused if the anchor is missing, but a directory from before anchors gets its first one", () => {
     expect(() => decide({ anchored: true })).toThrow(/"anchor" is missing/);
     expect(() => decide({ anchored: true, corruptSlots: 2 })).toThrow(/corrupt in both/);
-    expect(decide({ anchored: false }).promised).toBeUndefined();
-    expect(decide({ anchored: false, corruptSlots: 1 }).promised).toBeUndefined(); // the first write of the anchor was cut off
+    expect(decide({ anchored: false }).repairTarget).toBeUndefined();
+    expect(decide({ anchored: false, corruptSlots: 1 }).repairTarget).toBeUndefined(); // the first write of the anchor was cut off
   });
 
   it("is refused with the anchor of another member", () => {

@@ -15,14 +15,14 @@ import {
   type LogPosition,
   type LogStart,
 } from "@quorate/storage";
-import type { AnchorBeginning } from "../messages/log-writer-messages";
-import { type AnchorFindings, lastLogPosition } from "../log/log-end";
+import type { InitialAnchor } from "../messages/log-writer-messages";
+import { type AnchorLookup, lastLogPosition } from "../log/log-end";
 import { OnlyCopyError } from "../disk/damage";
 
 /** What a start has read from the log, the anchor and the applied state. */
-export interface StartFindings {
+export interface StoredState {
   readonly start: LogStart;
-  readonly anchor: AnchorFindings;
+  readonly anchor: AnchorLookup;
   /** The position of the applied state. */
   readonly position: AppliedPosition;
   readonly membership: Membership;
@@ -34,7 +34,7 @@ export interface StartDecision {
   /** The newest known term and vote. */
   readonly hardState: HardState;
   /** The newest entry that the log has lost. `undefined`: none. */
-  readonly promised: AnchorBeginning["promised"];
+  readonly repairTarget: InitialAnchor["repairTarget"];
 }
 
 /**
@@ -48,7 +48,7 @@ export interface StartDecision {
  * @throws {StorageCorruptionError} The data can't be trusted, or no other member has the lost entries. The text tells
  *   the operator what to do.
  */
-export function decideStart(dataDir: string, stored: StartFindings): StartDecision {
+export function decideStart(dataDir: string, stored: StoredState): StartDecision {
   const { start, anchor, position, membership } = stored;
   const { record } = anchor;
   if (record === undefined && start.anchored) throw missingAnchorError(dataDir, anchor.corruptSlots);
@@ -57,7 +57,7 @@ export function decideStart(dataDir: string, stored: StartFindings): StartDecisi
 
   const hardState = newerHardState(dataDir, start.hardState, record);
   const repairTarget = findLostEntry(start, record, position);
-  const voters = membership.founded ? membership.configuration : start.configuration;
+  const voters = membership.isBootstrapped ? membership.configuration : start.configuration;
   if (isOnlyVoter(voters, start.identity.memberId)) {
     if (repairTarget !== undefined) throw lostEntriesError(dataDir, start, repairTarget.at);
     if (position.index < start.compacted.index) throw lostStateError(dataDir, start, position);
@@ -65,7 +65,7 @@ export function decideStart(dataDir: string, stored: StartFindings): StartDecisi
   return {
     incarnation: Math.max(start.incarnation, (record?.incarnation ?? 0) + 1),
     hardState,
-    promised: repairTarget,
+    repairTarget,
   };
 }
 
@@ -74,9 +74,9 @@ function findLostEntry(
   start: LogStart,
   record: AnchorRecord | undefined,
   position: AppliedPosition,
-): AnchorBeginning["promised"] {
+): InitialAnchor["repairTarget"] {
   const { at: last } = lastLogPosition(start);
-  const knownEntries: NonNullable<AnchorBeginning["promised"]>[] = [];
+  const knownEntries: NonNullable<InitialAnchor["repairTarget"]>[] = [];
   if (record !== undefined) {
     knownEntries.push({ at: record.last, chain: record.chain });
     // The write that stored this term is lost, and so is everything after it. That can only be entries of this term.
@@ -87,7 +87,7 @@ function findLostEntry(
   if (lacks(start, applied)) knownEntries.push({ at: repairTargetFor(applied, last), chain: undefined });
   return knownEntries
     .filter(({ at }) => !isAtLeastAsUpToDate(last, at))
-    .reduce<AnchorBeginning["promised"]>(
+    .reduce<InitialAnchor["repairTarget"]>(
       (furthest, entry) =>
         furthest === undefined || !isAtLeastAsUpToDate(furthest.at, entry.at) ? entry : furthest,
       undefined,

@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { tryReadJsonFile, storedJson } from "@quorate/storage";
+import { tryReadJsonFile, formatStoredJson } from "@quorate/storage";
 import * as z from "zod";
 import { bootId } from "../disk/boot-id";
 
@@ -17,7 +17,7 @@ export async function writeStopMarker(directory: string): Promise<void> {
   const boot = bootId();
   if (boot === undefined) return;
   try {
-    await writeFile(join(directory, STOP_FILE), storedJson(STOP_JSON, { boot, at: sinceBootMs() }));
+    await writeFile(join(directory, STOP_FILE), formatStoredJson(STOP_JSON, { boot, at: sinceBootMs() }));
   } catch {
     // The disk is full, or the directory is gone.
   }

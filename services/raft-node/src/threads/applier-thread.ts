@@ -3,7 +3,7 @@ import type { CacheBudget } from "@quorate/memory";
 import type { LogIndex } from "@quorate/raft";
 import { DatabaseReadLock } from "@quorate/storage-rocksdb";
 import { ApplierActor, type ApplierOptions } from "../apply/applier-actor";
-import { FileApplyCrashes } from "../apply/apply-crashes";
+import { FileApplyCrashDetector } from "../apply/apply-crashes";
 import { BackgroundPace } from "../disk/background-pace";
 import { mayHaveAppliedUpTo } from "../apply/boot-mark";
 import { FileHoldMarkerStore } from "../apply/hold-mark";
@@ -26,7 +26,7 @@ export interface ApplierThreadData {
   readonly memory: StateMemory;
   readonly cache: CacheBudget;
   /** Memory counts as full if the heap's headroom is below this many bytes. */
-  readonly fullRoomBytes: number;
+  readonly headroomBytesMin: number;
   /** The memory through which the reader thread gets access to the state. */
   readonly share: SharedArrayBuffer;
   /** See {@link ThreadMeters.memory}. */
@@ -49,7 +49,7 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner, keeper) =>
   const background = new BackgroundPace(options.background, {
     clock: systemClock,
     scheduler: systemScheduler,
-    isMemoryFull: () => keeper !== undefined && keeper.roomBytes < data.fullRoomBytes,
+    isMemoryFull: () => keeper !== undefined && keeper.headroomBytes < data.headroomBytesMin,
   });
   const snapshots = new SnapshotHandler(options, { state, reports, clock: systemClock, background });
   const actor = new ApplierActor(
@@ -58,13 +58,13 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner, keeper) =>
       state,
       snapshots,
       holdMarkers: new FileHoldMarkerStore(directory),
-      crashes: new FileApplyCrashes(directory, state.stateMachine.position.index),
+      crashDetector: new FileApplyCrashDetector(directory, state.stateMachine.position.index),
       reports,
       clock: systemClock,
       background,
       meters: new ThreadMeters(data.meters),
-      written: () => keeper?.look(),
-      cacheRoom: keeper && { ...data.cache, roomBytes: () => keeper.roomBytes },
+      written: () => keeper?.check(),
+      cacheHeadroom: keeper && { ...data.cache, headroomBytes: () => keeper.headroomBytes },
     },
   );
   return {

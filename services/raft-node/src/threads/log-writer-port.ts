@@ -2,15 +2,15 @@ import type { HardState, LogIndex, MemberId, Term } from "@quorate/raft";
 import type { LogStart } from "@quorate/storage";
 import type { WalCorruption } from "@quorate/storage-rocksdb";
 import type { LogWriterBegun, LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
-import type { AnchorFindings } from "../log/log-end";
+import type { AnchorLookup } from "../log/log-end";
 import type { ChannelCodec } from "./lane";
 import { readEntries, writeEntries } from "./packing";
 import type { RecordReader } from "./records";
 
 /** The contents of the log when it was opened. Nothing is written before a `begin`. */
-export interface LogFindings {
+export interface OpenedLog {
   readonly start: LogStart;
-  readonly anchor: AnchorFindings;
+  readonly anchor: AnchorLookup;
   readonly corruptWal: readonly WalCorruption[];
 }
 

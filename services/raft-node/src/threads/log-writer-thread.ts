@@ -12,10 +12,10 @@ import type { Configuration } from "@quorate/raft";
 import { systemClock } from "@quorate/base";
 import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY } from "@quorate/member-folder";
 import { LogWriterActor, type LogWriterOptions } from "../log/log-writer-actor";
-import { AnchorKeeper, type AnchorKeeperOptions } from "../log/anchor-keeper";
+import { AnchorWriter, type AnchorWriterOptions } from "../log/anchor-keeper";
 import { ThreadMeters } from "../meters/thread-meters";
-import { anchorFindings } from "../log/log-end";
-import { LOG_WRITER_CODECS, type LogFindings } from "./log-writer-port";
+import { lookUpAnchor } from "../log/log-end";
+import { LOG_WRITER_CODECS, type OpenedLog } from "./log-writer-port";
 import { runThread } from "./thread-main";
 
 /** The start data of the log writer thread. */
@@ -24,7 +24,7 @@ export interface LogWriterThreadData {
   readonly directory: string;
   /** Set if the member is new. The log is then created with these values, and must not exist yet. */
   readonly create: { readonly identity: LogIdentity; readonly configuration: Configuration } | undefined;
-  readonly options: LogWriterOptions & AnchorKeeperOptions;
+  readonly options: LogWriterOptions & AnchorWriterOptions;
   readonly memory: Pick<RocksLogStorageOptions, "cacheBytes" | "memtableBytes">;
   readonly expected: Pick<LogIdentity, "clusterId" | "memberId">;
   /** See {@link ThreadMeters.memory}. */
@@ -40,7 +40,7 @@ void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => 
   const storage = await (create === undefined
     ? RocksLogStorage.open({ directory, ...memory }, expected).catch((error: unknown) => {
         // The anchor shows that a member ran here. A young log has all its rows in one file, and is empty without that.
-        if (error instanceof EmptyLogError && anchor.found !== undefined)
+        if (error instanceof EmptyLogError && anchor.recordAtOpen !== undefined)
           throw new StorageCorruptionError(error.message);
         throw error;
       })
@@ -50,8 +50,8 @@ void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => 
           return RocksLogStorage.open({ directory, ...memory }, expected);
         throw error;
       }));
-  const anchorWriter = new AnchorKeeper(options, { anchor, storage, clock: systemClock });
-  const opened: LogFindings = { start: storage.start, anchor: anchorFindings(anchor, storage), corruptWal };
+  const anchorWriter = new AnchorWriter(options, { anchor, storage, clock: systemClock });
+  const opened: OpenedLog = { start: storage.start, anchor: lookUpAnchor(anchor, storage), corruptWal };
   return {
     actor: new LogWriterActor(options, {
       storage,

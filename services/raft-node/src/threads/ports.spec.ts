@@ -1,5 +1,5 @@
 import { RAFT_DEFAULTS } from "@quorate/raft";
-import { bytesKeptBy } from "@quorate/testing";
+import { retainedBufferBytes } from "@quorate/testing";
 import { APPLIER_CODECS } from "./applier-port";
 import { type ChannelCodec, ChannelReceiver, ChannelSender, openThreadChannel } from "./lane";
 import { LOG_WRITER_CODECS } from "./log-writer-port";
@@ -96,7 +96,7 @@ describe("messages between threads", () => {
     ["a restart of the log", toLog, write({ restart: { keepsEntries: true }, entries: entries(2) })],
     ["changed leases", fromApplier, applied({ leases: [{ kind: "revoked", id: 1n }] })],
     ["an alarm", fromApplier, applied({ condition: { ...condition, alarms: [{ type: "no-space" }] } })],
-    ["new members", fromApplier, applied({ membership: { founded: true } })],
+    ["new members", fromApplier, applied({ membership: { isBootstrapped: true } })],
     ["all leases", fromApplier, { kind: "lease-list", term: 1, leases: [lease] }],
   ])("clone %s", (_, codec, message) => {
     expect(carry(codec as ChannelCodec<never>, message)).toEqual({ arrived: shown(message), isCloned: true });
@@ -119,5 +119,5 @@ it("keeps no responses alive through the feed batches between them", () => {
   new ChannelSender(sending, fromApplier).send(Array.from({ length: 50 }, () => pair).flat() as never[]);
   receiver.close();
   expect(batches).toHaveLength(50);
-  expect(bytesKeptBy(batches)).toBeLessThanOrEqual(64 * 1024);
+  expect(retainedBufferBytes(batches)).toBeLessThanOrEqual(64 * 1024);
 });

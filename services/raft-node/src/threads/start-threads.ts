@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { ResourceLimits } from "node:worker_threads";
 import { memoryBudget, type MemoryBudget } from "@quorate/memory";
 import type { AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
-import { lendMemory } from "@quorate/base";
+import { recycleOnRelease } from "@quorate/base";
 import type { LogStart } from "@quorate/storage";
 import type { DatabaseReadLock } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
@@ -15,7 +15,7 @@ import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";
 import { APPLIER_CODECS, READER_CODECS } from "./applier-port";
 import type { ApplierThreadData } from "./applier-thread";
-import { LOG_WRITER_CODECS, type LogFindings } from "./log-writer-port";
+import { LOG_WRITER_CODECS, type OpenedLog } from "./log-writer-port";
 import type { LogWriterThreadData } from "./log-writer-thread";
 import type { ReaderThreadData } from "./reader-thread";
 import { ThreadRef } from "./thread-ref";
@@ -49,7 +49,7 @@ const SLICE_LIMITS = {
 const READER_MEMORY = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
 
 /**
- * Returns the limits of a thread's heap. A thread that reaches them ends the process, so the old generation gets more than the whole process may take. `keepHeap` keeps it small.
+ * Returns the limits of a thread's heap. A thread that reaches them ends the process, so the old generation gets more than the whole process may take. `startGcScheduler` keeps it small.
  *
  * @param youngFraction The thread's fraction of the budget for the young generation.
  */
@@ -60,16 +60,16 @@ function heapLimits({ youngBytes, limit }: MemoryBudget, youngFraction: number):
   return { maxYoungGenerationSizeMb, maxOldGenerationSizeMb: Math.max(4096, (2 * limit.bytes) / MIB) };
 }
 
-export type LogWriterThread = ThreadRef<LogWriterMessage, LogWriterReport | LogWriterBegun, LogFindings>;
+export type LogWriterThread = ThreadRef<LogWriterMessage, LogWriterReport | LogWriterBegun, OpenedLog>;
 
 /** What the applier reports of the state once it has opened it. */
-export interface ApplierFindings {
+export interface OpenedState {
   readonly position: AppliedPosition;
   readonly membership: Membership;
   readonly condition: StoreCondition;
 }
 
-export type ApplierThread = ThreadRef<ApplierMessage, ApplierReport, ApplierFindings>;
+export type ApplierThread = ThreadRef<ApplierMessage, ApplierReport, OpenedState>;
 
 /** @param directory The directory of the compiled thread files. */
 export function startLogWriter(
@@ -139,7 +139,7 @@ export function startApplier(
     logEnd: start.tail.at(-1)?.index ?? start.compacted.index,
     memory: computeStateMemory(budget, options.quotaBytes),
     cache: budget.keyValueCache,
-    fullRoomBytes: budget.shortBytes - budget.fullBytes,
+    headroomBytesMin: budget.pressureBytes - budget.criticalBytes,
     share: share.memory,
     meters: meters.memory,
     options: {
@@ -177,7 +177,7 @@ export function startApplier(
       codecs: APPLIER_CODECS,
       report: (posted) => {
         if (posted.kind === "read-answer" && posted.bytes.length >= REUSED_BYTES_MIN)
-          lendMemory(posted.bytes, (memory) => applier.tell({ kind: "memory", memory }));
+          recycleOnRelease(posted.bytes, (memory) => applier.tell({ kind: "memory", memory }));
         report(posted);
       },
       failed,

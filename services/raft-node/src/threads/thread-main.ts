@@ -1,7 +1,7 @@
 import { parentPort, workerData, threadName } from "node:worker_threads";
 import { type Actor, type ActorRef, asError } from "@quorate/base";
-import { keepHeap, type HeapKeeper, type ThreadName } from "@quorate/memory";
-import { countEngineCalls, noticeLookups, watchDatabaseFiles } from "@quorate/storage-rocksdb";
+import { startGcScheduler, type GcScheduler, type ThreadName } from "@quorate/memory";
+import { countEngineCalls, onLookupBytes, watchDatabaseFiles } from "@quorate/storage-rocksdb";
 import { onTelemetryFailure } from "@quorate/telemetry";
 import { type ChannelCodec, ChannelReceiver, ChannelSender } from "./lane";
 import type { ThreadData } from "./thread-ref";
@@ -29,14 +29,14 @@ export async function runThread<Data, Message, Report>(
   open: (
     data: Data,
     reports: Reports<Report>,
-    heapKeeper: HeapKeeper | undefined,
+    heapKeeper: GcScheduler | undefined,
   ) => Promise<ThreadActor<Message>>,
 ): Promise<void> {
   const { data, channels, pulse } = workerData as ThreadData<Data>;
   const port = parentPort!;
-  const heapKeeper = keepHeap(threadName as ThreadName);
-  noticeLookups(() => heapKeeper?.look());
-  countEngineCalls(new ThreadPulse(pulse).beat());
+  const heapKeeper = startGcScheduler(threadName as ThreadName);
+  onLookupBytes(() => heapKeeper?.check());
+  countEngineCalls(new ThreadPulse(pulse).startTicking());
   watchDatabaseFiles((text) => port.postMessage({ kind: "files-changed", text }));
   // The owner gets a copy of the error, in which the errors that it wraps have lost their codes.
   process.once("uncaughtException", (error) => {

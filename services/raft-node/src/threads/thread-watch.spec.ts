@@ -1,11 +1,11 @@
 import { VirtualTime } from "@quorate/base";
-import { ThreadWatch } from "./thread-watch";
+import { ThreadWatchdog } from "./thread-watch";
 
 describe("ThreadWatch", () => {
   function watched() {
     const time = new VirtualTime();
     const pulse = { ticks: 0, calls: 0 };
-    const watch = new ThreadWatch({ applier: pulse }, time);
+    const watch = new ThreadWatchdog({ applier: pulse }, time);
     const seconds = (count: number, sign?: keyof typeof pulse): void => {
       for (let second = 0; second < count; second += 1) {
         if (sign !== undefined) pulse[sign] += 1;

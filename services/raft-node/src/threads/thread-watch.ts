@@ -1,4 +1,4 @@
-import { type Clock, type Timer, everyBeat } from "@quorate/base";
+import { type Clock, type Timer, setAlignedInterval } from "@quorate/base";
 
 /** The indexes of a thread's liveness counters: the ticks of its timer, and its calls of the storage engine. */
 const TICKS = 0;
@@ -30,7 +30,7 @@ export class ThreadPulse {
    *
    * @returns The counter for that thread's calls of the engine.
    */
-  beat(): Int32Array {
+  startTicking(): Int32Array {
     setInterval(() => Atomics.add(this.#cells, TICKS, 1), ROUND_MS).unref();
     return this.#cells.subarray(CALLS);
   }
@@ -39,14 +39,14 @@ export class ThreadPulse {
 type LivenessCounters = Pick<ThreadPulse, "ticks" | "calls">;
 
 /** A watchdog that finds stuck threads. A thread is alive if its timer fires, or if it calls the engine, so a long job that makes progress is no fault. It counts rounds, not time, so a pause of the whole process is one round. */
-export class ThreadWatch implements Disposable {
+export class ThreadWatchdog implements Disposable {
   readonly #threads: { name: string; pulse: LivenessCounters; last: LivenessCounters; stalledRounds: number; busyRounds: number }[];
   readonly #timer: Timer;
 
   constructor(pulses: Readonly<Record<string, LivenessCounters>>, clock: Clock) {
     const initial = { last: { ticks: 0, calls: 0 }, stalledRounds: 0, busyRounds: 0 };
     this.#threads = Object.entries(pulses).map(([name, pulse]) => ({ name, pulse, ...initial }));
-    this.#timer = everyBeat(clock, ROUND_MS, () => this.#round());
+    this.#timer = setAlignedInterval(clock, ROUND_MS, () => this.#round());
   }
 
   /** Why the member isn't ready, if a thread is the reason. */

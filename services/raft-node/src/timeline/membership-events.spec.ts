@@ -1,12 +1,12 @@
 import type { MemberId } from "@quorate/raft";
-import { UNFOUNDED, type Membership } from "@quorate/state-machine";
+import { EMPTY_MEMBERSHIP, type Membership } from "@quorate/state-machine";
 import { membershipEvents } from "./membership-events";
 
 const [west, east] = [1n, 2n] as MemberId[] as [MemberId, MemberId];
 
 function votingAt(voter: MemberId, standby: MemberId): Membership {
   return {
-    ...{ ...UNFOUNDED, founded: true },
+    ...{ ...EMPTY_MEMBERSHIP, isBootstrapped: true },
     members: [west, east].map((id) => ({ id, name: `m${id}`, peerUrls: [], clientUrls: [] })),
     configuration: { incoming: [voter], outgoing: [], learners: [standby] },
   };

@@ -20,8 +20,8 @@ export function membershipEvents(
   time: number,
   term: number,
 ): EventRecord[] {
-  if (!after.founded) return [];
-  if (!before.founded) {
+  if (!after.isBootstrapped) return [];
+  if (!before.isBootstrapped) {
     const names = after.members.map(({ id }) => memberNameOrId(after, id)).sort();
     return [
       { id: "founded", time, kind: "member-added", text: `the cluster has begun with ${names.join(", ")}` },

@@ -1,11 +1,11 @@
 import type { RevisionSpan } from "@quorate/inspection";
-import { revisionAges, mergedSpans, SPANS_MAX, findRevisionTimes } from "./revision-spans";
+import { revisionAges, mergeSpans, SPANS_MAX, findRevisionTimes } from "./revision-spans";
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
 describe("the times of revisions", () => {
   it("are unknown before the record begins, and after its end", () => {
-    const spans = mergedSpans([
+    const spans = mergeSpans([
       [50, 50, 0, 1000],
       [51, 52, 1000, 1500],
     ]);
@@ -13,7 +13,7 @@ describe("the times of revisions", () => {
   });
 
   it("lie between their neighbours if no leader has seen them", () => {
-    const spans = mergedSpans([
+    const spans = mergeSpans([
       [2, 3, 1000, 1500],
       [6, 6, 0, 4000],
       [7, 7, 90_000, 90_500],
@@ -28,7 +28,7 @@ describe("the times of revisions", () => {
     const written = ages.map((ageMs, at): RevisionSpan => [at + 1, at + 1, now - ageMs - 500, now - ageMs]);
     let spans: RevisionSpan[] = [];
     for (let at = 0; at < written.length; at += 50)
-      spans = mergedSpans([...spans, ...written.slice(at, at + 50)]);
+      spans = mergeSpans([...spans, ...written.slice(at, at + 50)]);
     expect(spans.length).toBeLessThan(SPANS_MAX);
     const times = findRevisionTimes(
       spans,
@@ -48,7 +48,7 @@ describe("the times of revisions", () => {
     });
     expect(broken).toEqual([]);
     // A member that is told everything once more ends with the same.
-    expect(mergedSpans([...written, ...spans])).toEqual(spans);
+    expect(mergeSpans([...written, ...spans])).toEqual(spans);
   });
 
   it("give ages that never rise, even if a clock was set back", () => {

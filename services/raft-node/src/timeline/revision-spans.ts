@@ -17,7 +17,7 @@ const RESOLUTIONS = [
 export const SPANS_MAX = 2500;
 
 /** Merges spans of any members, oldest first. Joining and dropping make a time less exact, but never wrong. */
-export function mergedSpans(spans: readonly RevisionSpan[]): RevisionSpan[] {
+export function mergeSpans(spans: readonly RevisionSpan[]): RevisionSpan[] {
   const sorted = spans.toSorted((a, b) => a[1] - b[1] || a[0] - b[0] || a[3] - b[3]);
   const newest = sorted.at(-1)?.[3] ?? 0;
   const merged: RevisionSpan[] = [];

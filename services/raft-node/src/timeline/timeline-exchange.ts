@@ -34,7 +34,7 @@ export class TimelineExchange {
   ) {}
 
   /** Sets the other members. */
-  members(ids: readonly MemberId[]): void {
+  setPeers(ids: readonly MemberId[]): void {
     const newPeer = (): Peer => ({ polledAt: -Infinity, cursor: { incarnation: -1, change: 0, revision: 0 } });
     this.#peers = new Map(ids.map((id) => [id, this.#peers.get(id) ?? newPeer()]));
   }
@@ -69,7 +69,7 @@ export class TimelineExchange {
       if (result.kind !== "answer") return;
       const response = tryDecode(decodeNodeResponse, result.payload);
       const [first] = response?.kind === "results" ? response.results : [];
-      const update = first?.ok === true ? parsed<TimelineResponse>(decodeUtf8(first.bytes)) : {};
+      const update = first?.ok === true ? parseJsonOrEmpty<TimelineResponse>(decodeUtf8(first.bytes)) : {};
       this.store.add(update);
       peer.cursor = update.cursor ?? peer.cursor;
     });
@@ -81,7 +81,7 @@ export class TimelineExchange {
 }
 
 /** Parses JSON, with nulls as `undefined`. Returns an empty object if the text isn't JSON. */
-export function parsed<T extends object>(json: string): Partial<T> {
+export function parseJsonOrEmpty<T extends object>(json: string): Partial<T> {
   try {
     return (JSON.parse(json, (_key, value: unknown) => value ?? undefined) as T | undefined) ?? {};
   } catch {

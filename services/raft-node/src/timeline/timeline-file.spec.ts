@@ -20,7 +20,7 @@ describe("TimelineFile", () => {
 
   async function save(): Promise<void> {
     await using file = open();
-    file.changed(() => CONTENTS, false);
+    file.scheduleSave(() => CONTENTS, false);
   }
 
   beforeEach(() => void (dataDir = mkdtempSync(join(tmpdir(), "timeline-"))));

@@ -62,7 +62,7 @@ export class TimelineFile implements AsyncDisposable {
     return readTimeline(this.options, revision);
   }
 
-  changed(contents: () => TimelineContents, isUrgent: boolean): void {
+  scheduleSave(contents: () => TimelineContents, isUrgent: boolean): void {
     const waitMs = isUrgent ? SAVE_MS.soon : SAVE_MS.later;
     const at = this.clock.now() + waitMs;
     if (this.#isClosed || (this.#due !== undefined && this.#due.at <= at)) return;

@@ -1,13 +1,13 @@
 import {
   EVENT_TEXT_MAX,
-  mergedRecords,
+  mergeEventRecords,
   TIMED_REVISIONS_MAX,
   type EventRecord,
   type RevisionSpan,
   type TimelineResponse,
   type TimelineQuery,
 } from "@quorate/inspection";
-import { mergedSpans, findRevisionTimes } from "./revision-spans";
+import { mergeSpans, findRevisionTimes } from "./revision-spans";
 
 export type TimelineContents = Pick<TimelineResponse, "events" | "spans">;
 
@@ -59,7 +59,7 @@ export class TimelineStore {
 
   #addSpans(spans: readonly RevisionSpan[]): void {
     const before = this.spans;
-    this.spans = mergedSpans([...before, ...spans]);
+    this.spans = mergeSpans([...before, ...spans]);
     if (this.spans.length !== before.length || this.spans.at(-1)?.[1] !== before.at(-1)?.[1])
       this.changed(false);
   }
@@ -69,7 +69,7 @@ export class TimelineStore {
     const oldVersions = this.#versions;
     const lastChange = this.#change;
     const shortened = events.map((event) => ({ ...event, text: event.text.slice(0, EVENT_TEXT_MAX) }));
-    this.events = mergedRecords([...this.events, ...shortened]);
+    this.events = mergeEventRecords([...this.events, ...shortened]);
     this.#versions = new Map(
       this.events.map((event) => {
         const version = oldVersions.get(event.id);

@@ -2,7 +2,7 @@ import { utf8, VirtualTime } from "@quorate/base";
 import { downSince, EVENTS_PER_KIND_MAX, visibleEvents, type TimelineResponse } from "@quorate/inspection";
 import type { Revision } from "@quorate/mvcc";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
-import { UNFOUNDED, type Alarm, type AppliedPosition, type Membership } from "@quorate/state-machine";
+import { EMPTY_MEMBERSHIP, type Alarm, type AppliedPosition, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import { decodeTimelineRequest, encodeNodeResponse } from "@quorate/wire";
 import { Timeline } from "./timeline";
@@ -13,8 +13,8 @@ const idOf = (id: number): MemberId => BigInt(id) as MemberId;
 
 function membershipOf(voters: readonly number[], learners: readonly number[] = []): Membership {
   return {
-    ...UNFOUNDED,
-    founded: true,
+    ...EMPTY_MEMBERSHIP,
+    isBootstrapped: true,
     members: [...voters, ...learners].map((id) => ({
       id: idOf(id),
       name: `m${id}`,

@@ -1,13 +1,13 @@
 import { hexId } from "@quorate/base";
-import { sumId, type EventKind, type EventRecord, type TimelineQuery } from "@quorate/inspection";
-import { keptRevisionsText, type KeptWrites } from "@quorate/lifecycle";
+import { aggregatedEventId, type EventKind, type EventRecord, type TimelineQuery } from "@quorate/inspection";
+import { revisionRangeText, type KeptWrites } from "@quorate/lifecycle";
 import { continuesLog, type Ancestor } from "@quorate/lineage";
 import { ALARM_NAMES } from "@quorate/protocol";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { Alarm, AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
 import { newestWrite } from "./revision-spans";
 import { membershipEvents, memberNameOrId } from "./membership-events";
-import { parsed, TimelineExchange, type TimelineExchangeDependencies } from "./timeline-exchange";
+import { parseJsonOrEmpty, TimelineExchange, type TimelineExchangeDependencies } from "./timeline-exchange";
 import type { TimelineStore } from "./timeline-store";
 
 interface AppliedStatus {
@@ -49,7 +49,7 @@ export class Timeline {
   #membership: Membership;
   #leadership: { readonly term: Term; readonly leader: MemberId | undefined } | undefined;
   #leaderless:
-    | { readonly since: number; readonly term: Term; readonly formerLeader?: MemberId | undefined; isTold?: true }
+    | { readonly since: number; readonly term: Term; readonly formerLeader?: MemberId | undefined; isRecorded?: true }
     | undefined;
   /** Set while this member leads: the index of the last entry of earlier terms, and the last revision and time that it has observed since it applied that entry. */
   #leading:
@@ -61,7 +61,7 @@ export class Timeline {
   /** Whether each other member answers, and since when. It is reset when the leader changes. */
   readonly #presence = new Map<
     MemberId,
-    { readonly isResponsive: boolean; readonly since: number; isTold?: true }
+    { readonly isResponsive: boolean; readonly since: number; isRecorded?: true }
   >();
 
   constructor(
@@ -97,10 +97,10 @@ export class Timeline {
   }
 
   /** Records that this member has quarantined data with writes that the cluster lacks. */
-  kept(writes: KeptWrites): void {
+  recordQuarantinedWrites(writes: KeptWrites): void {
     const { name, memberId } = this.options;
     const text =
-      `${name} keeps ${keptRevisionsText(writes)}, which the cluster lacks. To read them, start a copy of ${writes.path} ` +
+      `${name} keeps ${revisionRangeText(writes)}, which the cluster lacks. To read them, start a copy of ${writes.path} ` +
       "as a cluster of its own. The member's log has the command";
     this.#recordOnce(`kept/${name}/${writes.toRevision}/${writes.path}`, {
       kind: "writes-kept",
@@ -130,7 +130,7 @@ export class Timeline {
 
   /** Answers a `TimelineQuery` with a `TimelineResponse`, both in JSON. */
   respond(json: string): string {
-    const query = parsed<TimelineQuery>(json);
+    const query = parseJsonOrEmpty<TimelineQuery>(json);
     const ownClusterId = hexId(this.options.clusterId);
     if ((query.clusterId ?? ownClusterId) !== ownClusterId) return "{}";
     // Only members name the cluster. Events from another process must be passed on to the other members.
@@ -168,7 +168,7 @@ export class Timeline {
     const { memberId } = this.options;
     const before = this.#membership;
     this.#membership = membership;
-    this.#exchange.members(membership.members.map(({ id }) => id).filter((id) => id !== memberId));
+    this.#exchange.setPeers(membership.members.map(({ id }) => id).filter((id) => id !== memberId));
     if (this.#leading === undefined && !this.#hasCaughtUp) return;
     const events = membershipEvents(
       before,
@@ -198,7 +198,7 @@ export class Timeline {
     }
     this.#leaderless = undefined;
     this.#hasCaughtUp = false;
-    if (leaderless?.isTold && leaderless.term === term)
+    if (leaderless?.isRecorded && leaderless.term === term)
       this.#recordToggle(`leader/${term}`, false, {
         kind: "leader-elected",
         text: `${name} has found the leader ${this.#name(leader)} again`,
@@ -269,9 +269,9 @@ export class Timeline {
 
   #recordLeaderLoss(): void {
     const leaderless = this.#leaderless;
-    if (leaderless === undefined || leaderless.isTold || !this.#membership.founded) return;
+    if (leaderless === undefined || leaderless.isRecorded || !this.#membership.isBootstrapped) return;
     if (this.dependencies.wallClock() - leaderless.since < OUTAGE_MS_MIN) return;
-    leaderless.isTold = true;
+    leaderless.isRecorded = true;
     const { memberId, name } = this.options;
     const { formerLeader: of } = leaderless;
     let problem: string;
@@ -293,7 +293,7 @@ export class Timeline {
     const presence = this.#presence.get(member)!;
     const isLeader = this.#leading !== undefined;
     // Only the leader records its view again after another member has contradicted it. Otherwise two members that see different things would correct each other for ever.
-    if ((presence.isTold && !isLeader) || (!isResponsive && now - presence.since < OUTAGE_MS_MIN)) return;
+    if ((presence.isRecorded && !isLeader) || (!isResponsive && now - presence.since < OUTAGE_MS_MIN)) return;
     const name = this.#name(member);
     const memberId = hexId(member);
     // A member without a leader may itself be the one that is cut off.
@@ -305,9 +305,9 @@ export class Timeline {
       `presence/${memberId}`,
       !isResponsive,
       { ...event, memberId },
-      isResponsive || presence.isTold ? now : presence.since,
+      isResponsive || presence.isRecorded ? now : presence.since,
     );
-    presence.isTold = true;
+    presence.isRecorded = true;
   }
 
   /** Whether a member has started, so that one that was just added isn't reported as down. It publishes its name and addresses when it starts, but healing gives it both before. */
@@ -347,7 +347,7 @@ export class Timeline {
   /** Counts an occurrence of something that may happen often, in one summary event. */
   #countInSummary(name: string, kind: EventKind, text: string): void {
     const now = this.dependencies.wallClock();
-    const id = sumId(name, now);
+    const id = aggregatedEventId(name, now);
     const summary = this.dependencies.store.events.findLast((event) => event.id === id);
     // Another member may have recorded it already.
     if (summary?.text === text) return;

@@ -1,17 +1,17 @@
-import { FeedReaders } from "./feed-readers";
+import { FeedSubscribers } from "./feed-readers";
 
 describe("FeedReaders", () => {
   it("leaves out previous key-values on the shared subject until one of its fan-outs wants them", () => {
-    const readers = new FeedReaders("shared");
+    const readers = new FeedSubscribers("shared");
     readers.renew("", true, 0, 10, false);
-    expect([readers.wanted(0).mode, readers.wantsPrevious("shared", 0)]).toEqual(["events", false]);
+    expect([readers.requiredMode(0).mode, readers.wantsPrevious("shared", 0)]).toEqual(["events", false]);
     readers.renew("", true, 0, 10, true);
     readers.renew("", true, 0, 10, false);
-    expect([readers.wanted(0).mode, readers.wantsPrevious("shared", 0)]).toEqual(["full", true]);
+    expect([readers.requiredMode(0).mode, readers.wantsPrevious("shared", 0)]).toEqual(["full", true]);
   });
 
   it("sends the feed to each fan-out that has asked lately, with events if it has watchers", () => {
-    const readers = new FeedReaders("shared");
+    const readers = new FeedSubscribers("shared");
     expect(readers.subjects(0)).toEqual({ withEvents: [], withoutEvents: [] });
     const [a, b] = ["_INBOX.a.s.1", "_INBOX.b.s.1"] as const;
     expect(readers.renew(a, true, 0, 10)).toBe(true);
@@ -25,7 +25,7 @@ describe("FeedReaders", () => {
   });
 
   it("lets fan-outs that name no subject, and too many of them, share a subject", () => {
-    const readers = new FeedReaders("shared");
+    const readers = new FeedSubscribers("shared");
     expect(readers.renew("", true, 0, 10)).toBe(false);
     const own = Array.from({ length: 20 }, (_, at) => `_INBOX.${at}.s.1`);
     const served = own.filter((subject) => readers.renew(subject, false, 0, 10));
@@ -36,7 +36,7 @@ describe("FeedReaders", () => {
   });
 
   it("doesn't publish where only members may", () => {
-    const readers = new FeedReaders("shared");
+    const readers = new FeedSubscribers("shared");
     expect(readers.renew("q.c.raft.1.2", true, 0, 10)).toBe(false);
     expect(readers.subjects(0)).toEqual({ withEvents: ["shared"], withoutEvents: [] });
   });

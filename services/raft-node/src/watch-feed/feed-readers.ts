@@ -1,5 +1,5 @@
 import type { Instant } from "@quorate/base";
-import { isReplySubject } from "@quorate/wire";
+import { isAllowedReplySubject } from "@quorate/wire";
 import type { FeedMode } from "../messages/applier-messages";
 
 /** The most fan-outs that get the feed on a subject of their own. Further ones share one subject, and the broker makes the copies. */
@@ -31,10 +31,10 @@ export interface FeedSubjects {
  * Where the feed of a member goes. A fan-out gets it at a subject of its own, which may take a direct connection, or at the
  * subject that all fan-outs share. Fan-outs without watchers get no events.
  */
-export class FeedReaders {
+export class FeedSubscribers {
   readonly #interests = new Map<string, Interest>();
 
-  constructor(private readonly shared: string) {}
+  constructor(private readonly sharedSubject: string) {}
 
   /**
    * Adds a fan-out, or renews its interest.
@@ -45,8 +45,8 @@ export class FeedReaders {
   renew(ownSubject: string, wantsEvents: boolean, now: Instant, until: Instant, wantsPrevious = true): boolean {
     this.#dropExpired(now);
     const hasCapacity = this.#interests.has(ownSubject) || this.#interests.size < OWN_SUBJECTS_MAX;
-    const isOwn = ownSubject !== "" && isReplySubject(ownSubject) && hasCapacity;
-    const subject = isOwn ? ownSubject : this.shared;
+    const isOwn = ownSubject !== "" && isAllowedReplySubject(ownSubject) && hasCapacity;
+    const subject = isOwn ? ownSubject : this.sharedSubject;
     const { eventsUntil = -Infinity, previousUntil = -Infinity } = this.#interests.get(subject) ?? {};
     this.#interests.set(subject, {
       until,
@@ -57,7 +57,7 @@ export class FeedReaders {
   }
 
   /** Returns the fullest feed mode that any fan-out wants, and until when. */
-  wanted(now: Instant): { readonly mode: FeedMode; readonly until: Instant } {
+  requiredMode(now: Instant): { readonly mode: FeedMode; readonly until: Instant } {
     for (const [mode, field] of MODES) {
       let until = -Infinity;
       for (const interest of this.#interests.values()) until = Math.max(until, interest[field]);

@@ -73,7 +73,7 @@ function start() {
       term: 1 as Term,
     };
     const batch = isEncoded ? encodeFeedBatch({ ...span, bare: false }, []) : undefined;
-    server.report({ kind: "feed", span, batch, withoutPrevious });
+    server.handleReport({ kind: "feed", span, batch, withoutPrevious });
     time.advance(1);
   };
   return { time, network, subjects, server, modes, reads, fanout, apply };
@@ -106,7 +106,7 @@ describe("FeedServer", () => {
       reads[0]!.requester.respond(encodeNodeResponse(read));
       expect(modes).toMatchObject([{ kind: "history", id: 1 }]);
       const response = encodeHistoryEvents({ ...view.position, fromSub: 0, next: from, authVersion: 2 }, []);
-      server.report({ kind: "history-answer", id: 1, bytes: response });
+      server.handleReport({ kind: "history-answer", id: 1, bytes: response });
       time.advance(1);
       expect(responses).toEqual([isUnconfirmed]);
     },

@@ -28,7 +28,7 @@ import {
 } from "@quorate/wire";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { PublisherElection } from "./publisher-election";
-import { FeedReaders } from "./feed-readers";
+import { FeedSubscribers } from "./feed-readers";
 import { FeedPositionBatcher } from "./feed-position-batcher";
 import type { ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
 
@@ -92,7 +92,7 @@ export class FeedServer {
   nextTrace: TraceContext | undefined;
   #nextHistoryId = 1;
   #publishedRevision = 0 as Revision;
-  readonly #subscribers: FeedReaders;
+  readonly #subscribers: FeedSubscribers;
   #mode: FeedMode = "off";
   #expiry: Timer | undefined;
   #hasWarned = false;
@@ -101,7 +101,7 @@ export class FeedServer {
     private readonly options: FeedServerOptions,
     private readonly dependencies: FeedServerDependencies,
   ) {
-    this.#subscribers = new FeedReaders(dependencies.subjects.feed(options.memberId));
+    this.#subscribers = new FeedSubscribers(dependencies.subjects.feed(options.memberId));
     this.#election = new PublisherElection({ ttlMs: PUBLISHER_TTL_MS, requestMs: PUBLISHER_REQUEST_MS });
     this.#positionBatcher = new FeedPositionBatcher(
       { delayMs: POSITION_DELAY_MS },
@@ -127,7 +127,7 @@ export class FeedServer {
     this.#pendingHistories.clear();
   }
 
-  report(report: FeedReport): void {
+  handleReport(report: FeedReport): void {
     if (report.kind === "feed") return this.#publishFeed(report);
     const pending = this.#pendingHistories.get(report.id);
     if (pending === undefined) return;
@@ -206,7 +206,7 @@ export class FeedServer {
   #setMode(): void {
     const { clock, applier } = this.dependencies;
     const now = clock.now();
-    const { mode, until } = this.#subscribers.wanted(now);
+    const { mode, until } = this.#subscribers.requiredMode(now);
     if (mode !== this.#mode) applier.tell({ kind: "feed", mode });
     this.#mode = mode;
     this.#expiry?.cancel();

@@ -11,7 +11,7 @@ import {
 import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
 import type { ResponseFailedReport, FeedReport } from "../messages/applier-messages";
 import { FEED_BYTES_MAX, FeedSource } from "./feed-source";
-import { KeptHistory } from "./kept-history";
+import { RetainedHistory } from "./kept-history";
 import type { AppliedState } from "../disk/applied-state";
 
 const term = 1 as Term;
@@ -24,7 +24,7 @@ function start() {
     if (report.kind === "answer-failed") throw new Error(report.why);
     reports.push(report);
   };
-  const feed = new FeedSource({ state, reports: { tell }, kept: new KeptHistory(new VirtualTime()) });
+  const feed = new FeedSource({ state, reports: { tell }, retainedHistory: new RetainedHistory(new VirtualTime()) });
   /** Puts values of these sizes, and returns the report of the batch. */
   const put = (...valueBytes: readonly number[]): FeedReport | undefined => {
     const before = fixture.machine.position;
@@ -33,7 +33,7 @@ function start() {
       kind: "put" as const,
       request: { key: utf8(`k${at % 10}`), value: new Uint8Array(bytes), ...options },
     }));
-    return feed.batch(before, fixture.apply([fixture.entry(...puts)]), term)[0];
+    return feed.encodeBatch(before, fixture.apply([fixture.entry(...puts)]), term)[0];
   };
   return { fixture, feed, reports, put };
 }

@@ -6,8 +6,8 @@ import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
 import { decodeHistoryRequest, encodeFeedBatch, type FeedSpan } from "@quorate/wire";
 import { reportResponseFailure } from "../answers/answer-failure";
 import type { ResponseFailedReport, ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
-import { encodeHistory, FED_EVENTS_MAX, fitsFeed, withoutPreviousValues, withPreviousValues } from "./history";
-import type { KeptHistory } from "./kept-history";
+import { encodeHistory, FEED_EVENTS_MAX, fitsFeed, withoutPreviousValues, withPreviousValues } from "./history";
+import type { RetainedHistory } from "./kept-history";
 import type { AppliedState } from "../disk/applied-state";
 
 type AppliedEvents = Pick<
@@ -30,7 +30,7 @@ export class FeedSource {
   constructor(
     private readonly dependencies: {
       readonly state: AppliedState;
-      readonly kept: KeptHistory;
+      readonly retainedHistory: RetainedHistory;
       readonly reports: ActorRef<FeedReport | ResponseFailedReport>;
     },
   ) {}
@@ -44,7 +44,7 @@ export class FeedSource {
    *
    * @returns The reports on the events of `applied`, which were applied since `before`.
    */
-  batch(
+  encodeBatch(
     before: AppliedPosition,
     applied: AppliedEvents,
     term: Term,
@@ -69,7 +69,7 @@ export class FeedSource {
     const { view } = this.dependencies.state.stateMachine.current;
     const { prevRevision, revision, compactRevision, term, authVersion } = span;
     const withoutPrevious = this.mode === "events";
-    if (applied.hasSteps || applied.counts.puts + applied.counts.deletes > FED_EVENTS_MAX) return undefined;
+    if (applied.hasSteps || applied.counts.puts + applied.counts.deletes > FEED_EVENTS_MAX) return undefined;
     try {
       const { events } = applied;
       if (!fitsFeed(view, events, withoutPrevious ? undefined : compactRevision, FEED_BYTES_MAX))
@@ -94,7 +94,7 @@ export class FeedSource {
     { changedPrefixes }: AppliedEvents,
     traces: RevisionTraces | undefined,
   ): Uint8Array {
-    this.dependencies.kept.keep(before);
+    this.dependencies.retainedHistory.retain(before);
     return encodeFeedBatch(
       { ...span, bare: true, changedPrefixes: changedPrefixes.map(binaryStringToBytes), traces },
       [],
@@ -109,7 +109,7 @@ export class FeedSource {
   serveNextHistoryRequest(): boolean {
     const next = this.#historyRequests.shift();
     if (next === undefined) return false;
-    const { state, reports, kept } = this.dependencies;
+    const { state, reports, retainedHistory: kept } = this.dependencies;
     const { stateMachine } = state;
     try {
       const request = decodeHistoryRequest(next.request);
@@ -119,7 +119,7 @@ export class FeedSource {
       const store = {
         ...stateMachine.current,
         compactRevision,
-        simpleRevisions: stateMachine.simpleRevisions,
+        repeatedChanges: stateMachine.repeatedChanges,
       };
       const bytes = encodeHistory(store, request, { users, authVersion: authVersionOf(stateMachine.auth) });
       reports.tell({ kind: "history-answer", id: next.id, bytes });

@@ -57,8 +57,8 @@ function read(
   more: Partial<HistoryRequest> = {},
 ): HistoryResponse {
   const request = { from: place(from), bytesMax, withPrevious: true, ...more };
-  const { position, current, simpleRevisions } = state.machine;
-  const store = { ...position, ...current, simpleRevisions };
+  const { position, current, repeatedChanges: simpleRevisions } = state.machine;
+  const store = { ...position, ...current, repeatedChanges: simpleRevisions };
   return decodeHistoryResponse(encodeHistory(store, request, { authVersion: 2 }));
 }
 

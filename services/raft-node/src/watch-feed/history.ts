@@ -11,7 +11,7 @@ import type { ApplyResult } from "@quorate/state-machine";
 import {
   encodeHistoryCompacted,
   encodeHistoryEvents,
-  type FedEvent,
+  type EventWithPrevious,
   type HistoryHead,
   type HistoryRequest,
 } from "@quorate/wire";
@@ -28,7 +28,7 @@ const LOOKUP_MICROSECONDS = 4;
 /** The bytes of an event that is read but not sent take time too. Those of other events have a limit of their own. */
 const SKIPPED_BYTES_PER_MICROSECOND = 512;
 /** More events never fit into one message, whatever their size. */
-export const FED_EVENTS_MAX = MICROSECONDS_MAX / EVENT_MICROSECONDS;
+export const FEED_EVENTS_MAX = MICROSECONDS_MAX / EVENT_MICROSECONDS;
 
 /**
  * Returns the events of the requested ranges from a given position on, as an encoded HistoryResponse. It holds whole revisions, or a part of
@@ -53,7 +53,7 @@ export function encodeHistory(
   const last = from.sub > 0 ? from.main : revision;
   let next = { main: (last + 1) as Revision, sub: 0 };
   let isFirst = true;
-  for (const { event, isWanted } of readRangeEvents(store, from, request.ranges, meter.worked)) {
+  for (const { event, isInRanges: isWanted } of readRangeEvents(store, from, request.ranges, meter.addScannedRows)) {
     const { main, sub } = event;
     if (main > last) break;
     if (isWanted) meter.add(event);
@@ -97,12 +97,12 @@ export function withPreviousValues(
   events: readonly Event[],
   compactRevision: Revision,
   supersededRows?: ApplyResult["supersededRows"],
-): FedEvent[] {
+): EventWithPrevious[] {
   const previous = previousKeyValues(view, events, compactRevision, supersededRows);
   return events.map((event, index) => ({ event, prevKv: previous[index] }));
 }
 
-export function withoutPreviousValues(events: readonly Event[]): FedEvent[] {
+export function withoutPreviousValues(events: readonly Event[]): EventWithPrevious[] {
   return events.map((event) => ({ event, prevKv: undefined }));
 }
 
@@ -138,7 +138,7 @@ class EventMeter {
   }
 
   /** Adds rows that were read to find events. */
-  readonly worked = (rows: number): void => {
+  readonly addScannedRows = (rows: number): void => {
     this.skipped += rows;
     this.#microseconds += rows * EVENT_MICROSECONDS;
   };

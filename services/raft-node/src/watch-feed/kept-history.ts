@@ -3,9 +3,9 @@ import type { Revision } from "@quorate/mvcc";
 import type { AppliedPosition } from "@quorate/state-machine";
 
 /** History is kept this many milliseconds after its batch, or after the last read of it. A fan-out begins to read at once. */
-export const KEPT_IDLE_MS = 2000;
+export const RETAIN_IDLE_MS = 2000;
 /** A slow watcher can delay the physical compaction by this many milliseconds at most. */
-export const KEPT_MS_MAX = 30_000;
+export const RETAIN_MS_MAX = 30_000;
 
 interface RetainedBatch {
   /** The position before the batch. */
@@ -29,7 +29,7 @@ interface RetainedCompaction {
  * - A batch was too large for the feed, so its watchers read it as history.
  * - The fan-out of this process has not passed a compaction yet. It follows the leader's feed, and may have missed a part of it.
  */
-export class KeptHistory {
+export class RetainedHistory {
   /** The revision from which the fan-out of this process needs the history. `undefined`: it has no watchers, or there is none. */
   neededFrom: Revision | undefined;
   /** The retained batches and compactions, both oldest first. */
@@ -48,7 +48,7 @@ export class KeptHistory {
     if (after > before) this.#compactions.push({ before, after, at: this.clock.now() });
   }
 
-  keep(before: RetainedBatch["before"]): void {
+  retain(before: RetainedBatch["before"]): void {
     this.#oldestBatch();
     this.#batches.push({ before, at: this.clock.now(), readAt: -Infinity });
   }
@@ -86,7 +86,7 @@ export class KeptHistory {
   #oldestCompaction(): RetainedCompaction | undefined {
     const { neededFrom = Infinity } = this;
     for (let compaction = this.#compactions.peek(); compaction !== undefined; compaction = this.#compactions.peek()) {
-      if (neededFrom < compaction.after && this.clock.now() - compaction.at < KEPT_MS_MAX) return compaction;
+      if (neededFrom < compaction.after && this.clock.now() - compaction.at < RETAIN_MS_MAX) return compaction;
       this.#compactions.shift();
     }
     return undefined;
@@ -96,7 +96,7 @@ export class KeptHistory {
   #oldestBatch(): RetainedBatch | undefined {
     const now = this.clock.now();
     for (let batch = this.#batches.peek(); batch !== undefined; batch = this.#batches.peek()) {
-      if (now - batch.at < KEPT_MS_MAX && now - Math.max(batch.at, batch.readAt) < KEPT_IDLE_MS) return batch;
+      if (now - batch.at < RETAIN_MS_MAX && now - Math.max(batch.at, batch.readAt) < RETAIN_IDLE_MS) return batch;
       this.#batches.shift();
     }
     return undefined;

@@ -7,7 +7,7 @@ const ATTEMPTS_MAX = 10;
 const BACKOFF = { firstMs: 1000, maxMs: 300_000 };
 
 /** Deletes the witness objects that the voters no longer use. An old image of a disk could otherwise claim one, and lead with its old data. */
-export class FormerObjects {
+export class FormerObjectCleaner {
   readonly #attempts = new Map<string, { failures: number; nextAt: number }>();
 
   constructor(

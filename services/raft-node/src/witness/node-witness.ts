@@ -10,13 +10,13 @@ import { leaderLostAfterMs, type Subjects } from "@quorate/wire";
 import { contend, WitnessStores, type WitnessStore } from "@quorate/witness";
 import type { RaftMessage } from "../messages/raft-messages";
 import { memberNameOrId } from "../timeline/membership-events";
-import { FormerObjects } from "./former-objects";
+import { FormerObjectCleaner } from "./former-objects";
 import { ProgressNotes } from "./progress-notes";
 import { WitnessClient } from "./witness-answers";
 import { WitnessChanges } from "./witness-changes";
 import { computeWitnessStatus } from "./witness-facts";
-import { WitnessMessages, type WitnessResponse, type WitnessQuestion } from "./witness-messages";
-import { judgeStop, mayDeleteFormerObjects } from "./witness-rules";
+import { WitnessMessages, type WitnessResponse, type WitnessQuery } from "./witness-messages";
+import { decideStop, mayDeleteFormerObjects } from "./witness-rules";
 
 export interface NodeWitnessOptions {
   readonly memberId: MemberId;
@@ -64,7 +64,7 @@ export class NodeWitness {
   readonly changes: WitnessChanges;
   readonly #stores: WitnessStores;
   readonly #messages: WitnessMessages;
-  readonly #formerObjects: FormerObjects;
+  readonly #formerObjects: FormerObjectCleaner;
   readonly #notes: ProgressNotes;
   /** Settles once this member has stopped, and has said so in its note if the stop was orderly. */
   stopped = Promise.resolve();
@@ -99,7 +99,7 @@ export class NodeWitness {
       messages: this.#messages,
       stores,
     });
-    this.#formerObjects = new FormerObjects({ ...dependencies, stores });
+    this.#formerObjects = new FormerObjectCleaner({ ...dependencies, stores });
   }
 
   /** The witness's status as this voter sees it. `undefined` without a witness, and at a member without a vote. */
@@ -114,8 +114,8 @@ export class NodeWitness {
       hasLeader: leader !== undefined,
       leading,
       changeFailure,
-      seen: (object) => {
-        const observation = this.client.seen(object);
+      observationOf: (object) => {
+        const observation = this.client.lastObservation(object);
         const peerFault = this.#peerFault;
         const isPeerFaultCurrent = peerFault?.object === object && this.dependencies.clock.now() < peerFault.until;
         const otherFault = isPeerFaultCurrent && observation?.object?.kind === "open" ? peerFault.why : undefined;
@@ -125,12 +125,12 @@ export class NodeWitness {
   }
 
   /** The witness keys of the voters. A joint configuration may have two. */
-  get objects(): string[] {
+  get witnessKeys(): string[] {
     return Object.values(pickWitnessKeys(this.#membership.configuration));
   }
 
   get leaderLostAfterMs(): number {
-    return leaderLostAfterMs(this.options.electionTimeoutMs, this.objects.length > 0);
+    return leaderLostAfterMs(this.options.electionTimeoutMs, this.witnessKeys.length > 0);
   }
 
   /** Whether this member has just started or joined, and couldn't serve alone yet. A rolling update must not stop the other half then. */
@@ -153,7 +153,7 @@ export class NodeWitness {
 
   /** Returns why this member can't read the witness object, or write its progress note there. */
   #ownFailureAt(object: string): string | undefined {
-    return this.client.seen(object)?.failure ?? this.#notes.failureAt(object);
+    return this.client.lastObservation(object)?.failure ?? this.#notes.failureAt(object);
   }
 
   /** Whether the voters have a witness object, or are about to get one. */
@@ -200,7 +200,7 @@ export class NodeWitness {
     const { memberId } = this.options;
     const now = this.dependencies.clock.now();
     if (object === undefined || now - this.#faultReportedAt < FAULT_REPORT_MS) return;
-    const isMissing = this.client.seen(object)?.object?.kind === "missing";
+    const isMissing = this.client.lastObservation(object)?.object?.kind === "missing";
     const fault = this.#ownFailureAt(object) ?? (isMissing ? "its object is missing" : undefined);
     if (fault === undefined) return;
     this.#faultReportedAt = now;
@@ -214,7 +214,7 @@ export class NodeWitness {
     const hasMoved = membership.witness?.address !== this.#membership.witness?.address;
     this.#membership = membership;
     if (hasMoved) this.#warnOfIgnoredFlag();
-    this.client.configured(membership.configuration);
+    this.client.setConfiguration(membership.configuration);
   }
 
   /** Called as soon as this member is told to stop. From then on it claims nothing. */
@@ -248,7 +248,7 @@ export class NodeWitness {
     }
   }
 
-  async #respondToQuery(query: WitnessQuestion): Promise<WitnessResponse> {
+  async #respondToQuery(query: WitnessQuery): Promise<WitnessResponse> {
     if (query.kind === "witness-stop") return { mayStop: this.#mayStop(query.member) };
     if (query.kind === "witness-fault") {
       this.#peerFault = { ...query, until: this.dependencies.clock.now() + 3 * FAULT_REPORT_MS };
@@ -266,7 +266,7 @@ export class NodeWitness {
     const status = this.dependencies.status();
     if (status.role !== "leader" || !status.established) return false;
     if (member !== status.memberId) this.dependencies.raft.tell({ kind: "member-stops", member });
-    const verdict = judgeStop(member, status);
+    const verdict = decideStop(member, status);
     this.changes.tick(verdict === "renew");
     return verdict === "go" && !this.changes.isRunning;
   }

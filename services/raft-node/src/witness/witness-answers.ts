@@ -1,6 +1,6 @@
 import { hexId, maxOf, messageOf, type ActorRef, type Clock } from "@quorate/base";
 import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
-import type { Configuration, EntryId, MemberId, ObjectState, RaftStatus } from "@quorate/raft";
+import type { Configuration, EntryId, MemberId, WitnessObjectState, RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import {
@@ -17,7 +17,7 @@ import { awaitNoteWrite } from "./progress-notes";
 import { headStartMs } from "./witness-rules";
 
 /** What this member has last observed of a witness object. */
-export interface Seen {
+export interface WitnessObservation {
   /** The object's last known state. A failed request leaves it as it was. */
   readonly object?: StoredObject | undefined;
   /** An entry that a progress note calls committed, and that this member lacked. So it may not use the object. */
@@ -45,14 +45,14 @@ export interface WitnessClientDependencies {
   readonly logger: Logger;
 }
 
-type Outcome = Omit<Seen, "request">;
+type Outcome = Omit<WitnessObservation, "request">;
 
 /** The latency of the store is the median of this many reads. */
 const LATENCY_READS = 5;
 
 /** Reads and claims witness objects for Raft, unless a progress note forbids it, and remembers the results for status reports. */
 export class WitnessClient {
-  readonly #observations = new Map<string, Seen>();
+  readonly #observations = new Map<string, WitnessObservation>();
   readonly #readsMs: number[] = [];
   /** The highest latency in the voters' notes. */
   #notedLatencyMs = 0;
@@ -67,11 +67,11 @@ export class WitnessClient {
     return Math.round(this.#readsMs.toSorted((a, b) => a - b)[(this.#readsMs.length - 1) >> 1] ?? 0);
   }
 
-  seen(witnessKey: string): Seen | undefined {
+  lastObservation(witnessKey: string): WitnessObservation | undefined {
     return this.#observations.get(witnessKey);
   }
 
-  configured({ incomingObject, outgoingObject }: Configuration): void {
+  setConfiguration({ incomingObject, outgoingObject }: Configuration): void {
     const { status, lacks, logger } = this.dependencies;
     // A leader that has committed a change isn't deposed, so it should have every committed entry.
     const { missed } = this.#observations.get(outgoingObject ?? "") ?? {};
@@ -88,7 +88,7 @@ export class WitnessClient {
   async readOrClaim(object: string, half: readonly MemberId[] | undefined): Promise<void> {
     const { stores, raft, status, transport } = this.dependencies;
     // No client reaches a member without a broker, so its claim would only lock out the other half. Raft soon tries again.
-    const isNewClaim = half !== undefined && this.seen(object)?.object?.kind !== "claimed";
+    const isNewClaim = half !== undefined && this.lastObservation(object)?.object?.kind !== "claimed";
     if (isNewClaim && transport.status !== "connected")
       return raft.tell({ kind: "witness-answered", object, state: { kind: "unknown" } });
     const request = (this.#requests += 1);
@@ -105,7 +105,7 @@ export class WitnessClient {
     raft.tell({
       kind: "witness-answered",
       object,
-      state: state as ObjectState,
+      state: state as WitnessObjectState,
       ...(this.#readsMs.length > 0 && { headStartTicks: Math.ceil(waitMs / this.options.tickMs) }),
     });
     const before = this.#observations.get(object);
@@ -146,7 +146,7 @@ export class WitnessClient {
     return { object, missed: undefined, failure: undefined };
   }
 
-  #log(object: string, before: Seen | undefined, { object: stored, missed, failure }: Outcome): void {
+  #log(object: string, before: WitnessObservation | undefined, { object: stored, missed, failure }: Outcome): void {
     const { logger, status } = this.dependencies;
     if (failure !== undefined && before?.failure === undefined)
       logger.warn("can't reach the witness", { object, why: failure });

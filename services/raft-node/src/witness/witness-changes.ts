@@ -12,8 +12,8 @@ import {
   type Contender,
   type WitnessStores,
 } from "@quorate/witness";
-import { encodeResults, refusal } from "../messages/node-answers";
-import { ownChange, type RaftMessage } from "../messages/raft-messages";
+import { encodeResults, encodeRefusalResponse } from "../messages/node-answers";
+import { ownMembershipChange, type RaftMessage } from "../messages/raft-messages";
 import { memberNameOrId } from "../timeline/membership-events";
 import type { WitnessMessages } from "./witness-messages";
 import {
@@ -61,13 +61,13 @@ export class WitnessChanges {
 
   /** @param flagAddress The address of `--witness`. It counts until the cluster has a setting of its own. */
   constructor(
-    private readonly given: string | undefined,
+    private readonly flagAddress: string | undefined,
     private readonly dependencies: WitnessChangesDependencies,
   ) {}
 
   /** The address of the witness's store. Empty: there is no witness. */
   get address(): string {
-    return this.dependencies.membership().witness?.address ?? this.given ?? "";
+    return this.dependencies.membership().witness?.address ?? this.flagAddress ?? "";
   }
 
   get isRunning(): boolean {
@@ -99,11 +99,11 @@ export class WitnessChanges {
    *
    * @returns The response for the gateway, which repeats a request that Raft would refuse now.
    */
-  async take(address: string): Promise<Uint8Array> {
+  async handleRequest(address: string): Promise<Uint8Array> {
     const outcome = await this.#performRequest(address);
     if (outcome === "busy") {
       const status = this.dependencies.status();
-      return refusal(status.role === "leader" ? "configuration-pending" : "not-leader", status);
+      return encodeRefusalResponse(status.role === "leader" ? "configuration-pending" : "not-leader", status);
     }
     return encodeResults([{ ok: true, bytes: utf8(outcome === "done" ? "" : outcome.failure) }]);
   }
@@ -132,7 +132,7 @@ export class WitnessChanges {
 
   #isSettled(): boolean {
     const { role, established, transferee } = this.dependencies.status();
-    const { founded, configuration } = this.dependencies.membership();
+    const { isBootstrapped: founded, configuration } = this.dependencies.membership();
     return role === "leader" && established && transferee === undefined && founded && !isJoint(configuration);
   }
 
@@ -256,7 +256,7 @@ export class WitnessChanges {
     return new Promise((resolve) => {
       const timer = clock.setTimer(APPLY_TIMEOUT_MS, () => resolve("unknown"));
       raft.tell(
-        ownChange(change, (isApplied) => {
+        ownMembershipChange(change, (isApplied) => {
           timer.cancel();
           resolve(isApplied ? "applied" : "refused");
         }),

@@ -2,7 +2,7 @@ import { hexId } from "@quorate/base";
 import type { WitnessFacts } from "@quorate/inspection";
 import { pickWitnessKeys } from "@quorate/quorum";
 import { isJoint, type Configuration, type RaftStatus } from "@quorate/raft";
-import type { Seen } from "./witness-answers";
+import type { WitnessObservation } from "./witness-answers";
 
 /** All that a voter knows about the witness. */
 export interface WitnessKnowledge {
@@ -13,12 +13,12 @@ export interface WitnessKnowledge {
   readonly leading: RaftStatus["witness"];
   /** Why the leader can't give the voters a new object. */
   readonly changeFailure: string | undefined;
-  readonly seen: (object: string) => Pick<Seen, "object" | "missed" | "failure"> | undefined;
+  readonly observationOf: (object: string) => Pick<WitnessObservation, "object" | "missed" | "failure"> | undefined;
 }
 
 /** Returns what a voter reports to health, `doctor` and the metrics. */
 export function computeWitnessStatus(knowledge: WitnessKnowledge): WitnessFacts {
-  const { configuration, hasLeader, seen } = knowledge;
+  const { configuration, hasLeader, observationOf: seen } = knowledge;
   // A follower that lags is behind the notes for a moment, and then has a leader.
   const isBehind =
     !hasLeader &&
@@ -26,7 +26,7 @@ export function computeWitnessStatus(knowledge: WitnessKnowledge): WitnessFacts 
   return { ...computeState(knowledge), ...(isBehind && { isBehind }) };
 }
 
-function computeState({ address, configuration, leading, changeFailure, seen }: WitnessKnowledge): WitnessFacts {
+function computeState({ address, configuration, leading, changeFailure, observationOf: seen }: WitnessKnowledge): WitnessFacts {
   const { incoming, incomingObject, outgoingObject } = configuration;
   // A half that has claimed the outgoing object serves alone until the change has ended. But the change may have ended without this
   // voter, so a claim of the incoming object comes first.

@@ -25,7 +25,7 @@ const WITNESS_RESPONSE = z.object({
   mayStop: z.boolean().optional(),
 });
 
-export type WitnessQuestion = z.infer<typeof WITNESS_QUERY>;
+export type WitnessQuery = z.infer<typeof WITNESS_QUERY>;
 export type WitnessResponse = z.infer<typeof WITNESS_RESPONSE>;
 
 /** Carries the queries about the witness between members, as JSON on the bootstrap subject, where only members may publish. */
@@ -38,7 +38,7 @@ export class WitnessMessages {
       readonly transport: Transport;
       readonly subjects: Subjects;
       /** Answers a query of another member. Never rejects. */
-      readonly respond: (question: WitnessQuestion) => Promise<WitnessResponse>;
+      readonly respond: (question: WitnessQuery) => Promise<WitnessResponse>;
     },
   ) {}
 
@@ -60,7 +60,7 @@ export class WitnessMessages {
    */
   async query(
     member: MemberId,
-    question: WitnessQuestion,
+    question: WitnessQuery,
     withinMs: number,
   ): Promise<WitnessResponse | undefined> {
     const { memberId, cluster } = this.options;

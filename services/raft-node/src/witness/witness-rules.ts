@@ -83,7 +83,7 @@ export function mayRemoveWitness(status: LeaderStatus): boolean {
  *
  * A leader that may go transfers its leadership, and then asks its successor, which claims for the rest.
  */
-export function judgeStop(stopping: MemberId, status: LeaderStatus): "go" | "renew" | "wait" {
+export function decideStop(stopping: MemberId, status: LeaderStatus): "go" | "renew" | "wait" {
   const { memberId, configuration, witness } = status;
   const up = votersThatAreUp(status);
   const stays = (id: MemberId): boolean =>

@@ -2,7 +2,7 @@ import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { parseClusterName } from "@quorate/protocol";
 import { SILENT_LOGGER } from "@quorate/telemetry";
-import { bytesKeptBy, useUpPool } from "@quorate/testing";
+import { retainedBufferBytes, exhaustBufferPool } from "@quorate/testing";
 import {
   decodeFeedRequest,
   encodeFeedBatch,
@@ -38,7 +38,7 @@ function start(senders: readonly MemberId[], nearMember?: () => MemberId | undef
     subjects,
     clock: time,
     logger: SILENT_LOGGER,
-    nearMember,
+    preferredLocalMember: nearMember,
     homeMember,
     fanout: {
       tell: (message) => {
@@ -114,11 +114,11 @@ describe("FeedFollower", () => {
     const { followedWithin, feed, events } = start([LEADER]);
     followedWithin(1);
     for (let revision = 2; revision < 52; revision += 1) {
-      useUpPool();
+      exhaustBufferPool();
       feed(revision as Revision);
     }
     expect(events).toHaveLength(50);
-    expect(bytesKeptBy(events)).toBeLessThanOrEqual(64 * 1024);
+    expect(retainedBufferBytes(events)).toBeLessThanOrEqual(64 * 1024);
   });
 
   it("follows the leader even if it hears of it from another node", () => {
@@ -187,7 +187,7 @@ describe("FeedFollower", () => {
 describe("a fan-out in a member", () => {
   it("follows the leader while that member stands still", () => {
     const { follower, revisions, followedWithin } = start([LEADER, OTHER], () => OTHER);
-    follower.want(true, false);
+    follower.setDemand(true, false);
     revisions.set(LEADER, 9);
     expect(followedWithin(30)).toEqual([OTHER, LEADER]);
     revisions.set(OTHER, 9);

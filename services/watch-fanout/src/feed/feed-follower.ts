@@ -1,8 +1,8 @@
-import { ByteArena, type ActorRef, type Clock, hexId, type Timer, onBeat, invariant } from "@quorate/base";
+import { ByteArena, type ActorRef, type Clock, hexId, type Timer, setAlignedTimer, invariant } from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
 import { traceContextOf, type Logger, type TraceContext } from "@quorate/telemetry";
 import {
-  lastingPayload,
+  retainPayload,
   type InboundMessage,
   type Inbox,
   type RequestResult,
@@ -52,7 +52,7 @@ export interface FeedFollowerDependencies {
   readonly fanout: ActorRef<FeedMessage>;
   readonly statusReport?: () => FeedRequest["note"];
   /** Returns the member of this process while the leader is at another site. It is preferred then, because from the leader each event would cross the link between the sites a second time. */
-  readonly nearMember?: (() => MemberId | undefined) | undefined;
+  readonly preferredLocalMember?: (() => MemberId | undefined) | undefined;
   /** The member of this process. It answers even while the brokers reconnect to each other. */
   readonly homeMember?: MemberId | undefined;
 }
@@ -111,7 +111,7 @@ export class FeedFollower {
   }
 
   /** Whether a node is followed and has responded recently. */
-  get isFed(): boolean {
+  get isReceivingFeed(): boolean {
     const { clock } = this.dependencies;
     return (
       this.#followed !== undefined &&
@@ -131,7 +131,7 @@ export class FeedFollower {
   }
 
   /** Sets whether there are watchers, and whether one needs previous key-values. The node leaves out what nobody wants. */
-  want(events: boolean, previous: boolean): void {
+  setDemand(events: boolean, previous: boolean): void {
     const needsMore = (events && !this.#wantsEvents) || (previous && !this.#wantsPrevious);
     this.#wantsEvents = events;
     this.#wantsPrevious = previous;
@@ -159,7 +159,7 @@ export class FeedFollower {
   }
 
   get #preferred(): MemberId | undefined {
-    return this.dependencies.nearMember?.() ?? this.#directory.leader;
+    return this.dependencies.preferredLocalMember?.() ?? this.#directory.leader;
   }
 
   /** Stops following the current node, and follows another one if there is one. */
@@ -218,7 +218,7 @@ export class FeedFollower {
     if (this.#closed) return;
     const { clock } = this.dependencies;
     const renew = (): void => this.#renew();
-    this.#timer = ms === undefined ? onBeat(clock, RENEW_MS, renew) : clock.setTimer(ms, renew);
+    this.#timer = ms === undefined ? setAlignedTimer(clock, RENEW_MS, renew) : clock.setTimer(ms, renew);
   }
 
   #renew(): void {
@@ -243,7 +243,7 @@ export class FeedFollower {
     transport.request(subjects.node(followed, "feed"), request, { timeoutMs: RENEW_TIMEOUT_MS }, (result) => {
       if (!this.#closed && followed === this.#followed) this.#onRenewalResult(followed, result, requestNumber);
     });
-    if (this.#wantsEvents && followed === this.dependencies.nearMember?.())
+    if (this.#wantsEvents && followed === this.dependencies.preferredLocalMember?.())
       this.#compareWithLeader(followed, statusReport);
   }
 
@@ -266,7 +266,7 @@ export class FeedFollower {
   }
 
   #recordProgress({ memberId, revision }: FeedPosition): void {
-    if (memberId === this.dependencies.nearMember?.() && revision !== this.#localProgress.revision)
+    if (memberId === this.dependencies.preferredLocalMember?.() && revision !== this.#localProgress.revision)
       this.#localProgress = { revision, timesBehind: 0 };
   }
 
@@ -351,7 +351,7 @@ export class FeedFollower {
   }
 
   readonly #onFeedBatch = (message: InboundMessage): void => {
-    const batch = tryDecode(decodeFeedBatch, lastingPayload(message, this.#eventMemory));
+    const batch = tryDecode(decodeFeedBatch, retainPayload(message, this.#eventMemory));
     if (batch === undefined) return this.dependencies.logger.warn("ignored a malformed feed batch", {});
     this.dependencies.fanout.tell({ kind: "feed", batch, trace: traceContextOf(message.headers) });
   };

@@ -50,7 +50,7 @@ function read(
     clock: time,
     follower: { checkNode: () => undefined, followed: member } as unknown as FeedFollower,
     fanout: { tell: (message) => void messages.push(message) },
-    wanted: () => query,
+    nextQuery: () => query,
     trace: () => undefined,
   });
   reader.readNext();
@@ -126,7 +126,7 @@ describe("HistoryReader with a home member", () => {
       follower: { checkNode: () => undefined, followed: member } as unknown as FeedFollower,
       homeMember: home,
       fanout: { tell },
-      wanted: () => (from.main > 5 ? undefined : { from, withPrevious: false, ...more }),
+      nextQuery: () => (from.main > 5 ? undefined : { from, withPrevious: false, ...more }),
       trace: () => undefined,
     });
     reader.readNext();

@@ -34,7 +34,7 @@ export interface HistoryReaderDependencies {
   /** The member of this process, which keeps compacted history for the watchers here. */
   readonly homeMember?: MemberId | undefined;
   readonly fanout: ActorRef<HistoryMessage>;
-  readonly wanted: () => HistoryQuery | undefined;
+  readonly nextQuery: () => HistoryQuery | undefined;
   /** The trace of a watcher that waits for history, if one is traced. */
   readonly trace: () => TraceContext | undefined;
 }
@@ -68,9 +68,9 @@ export class HistoryReader {
   readNext(): void {
     const { follower, homeMember, clock } = this.dependencies;
     const defaultMember = this.#compacted === undefined ? follower.followed : homeMember;
-    this.#requests.keepOnly(this.#isHomeFirst ? homeMember : defaultMember);
+    this.#requests.cancelUnlessAt(this.#isHomeFirst ? homeMember : defaultMember);
     if (!this.#requests.isReady) return;
-    const query = this.dependencies.wanted();
+    const query = this.dependencies.nextQuery();
     if (query === undefined) {
       this.#compacted = undefined;
       this.#emptyHomeReads = 0;

@@ -1,4 +1,4 @@
-import { type Transport, type RequestOptions, lastingPayload } from "@quorate/transport";
+import { type Transport, type RequestOptions, retainPayload } from "@quorate/transport";
 import type { Timer, Clock } from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
 import {
@@ -48,12 +48,12 @@ export class HistoryRequests {
     this.transport.request(subject, encodeHistoryRequest(request), options, (result) => {
       if (this.#closed || this.#reading !== reading) return;
       this.#reading = undefined;
-      done(result.kind === "answer" ? tryDecode(decodeHistoryResponse, lastingPayload(result)) : undefined);
+      done(result.kind === "answer" ? tryDecode(decodeHistoryResponse, retainPayload(result)) : undefined);
     });
   }
 
   /** Stops waiting for any other node than this one. */
-  keepOnly(member: MemberId | undefined): void {
+  cancelUnlessAt(member: MemberId | undefined): void {
     if (this.#reading?.member !== member) this.#reading = undefined;
   }
 

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
 import type { Subscription, Transport } from "@quorate/transport";
-import { decodeLeaderNotice, isLateNotice, type LeaderNotice, type Subjects } from "@quorate/wire";
+import { decodeLeaderNotice, isStaleNotice, type LeaderNotice, type Subjects } from "@quorate/wire";
 
 export type MemberId = LeaderNotice["sender"];
 
@@ -53,7 +53,7 @@ export class NodeDirectory {
   #onNotice(payload: Uint8Array): void {
     if (payload.length === 0) return; // an empty message is a request for notices
     const notice = tryDecode(decodeLeaderNotice, payload);
-    if (notice === undefined || isLateNotice(notice, this.#notices.get(notice.sender))) return;
+    if (notice === undefined || isStaleNotice(notice, this.#notices.get(notice.sender))) return;
     const before = this.leader;
     this.#notices.set(notice.sender, notice);
     this.#unresponsive.delete(notice.sender);

@@ -2,26 +2,26 @@ import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { Transport } from "@quorate/transport";
 import type { HistoryRequest, Subjects } from "@quorate/wire";
-import type { ToldUsers } from "../watch-permissions";
+import type { UsersResponse } from "../watch-permissions";
 import type { MemberId } from "./node-directory";
 import { HistoryRequests } from "./history-requests";
 
 const QUERY_TIMEOUT_MS = 1000;
 
 /** What a fan-out needs to know from the cluster. */
-export interface RevisionQuestion {
+export interface RevisionQuery {
   /** The number of the newest watch request that waits for the response. 0: none does. */
-  readonly requested: number;
+  readonly requestNumber: number;
   /** False: the followed node's users and roles will do, so no quorum is needed. */
   readonly linearizable: boolean;
 }
 
 /** The state of the cluster after the watch with this number was requested. */
-export interface RevisionMessage extends ToldUsers {
+export interface RevisionMessage extends UsersResponse {
   readonly kind: "revision";
   readonly revision: Revision;
   /** The number of the newest watch request at the time when the leader was queried. */
-  readonly requested: number;
+  readonly requestNumber: number;
 }
 
 export interface RevisionReaderDependencies {
@@ -33,7 +33,7 @@ export interface RevisionReaderDependencies {
   /** The node whose feed is followed. It is asked when the leader does not answer. */
   readonly followed: () => MemberId | undefined;
   readonly fanout: ActorRef<RevisionMessage>;
-  readonly wanted: () => RevisionQuestion | undefined;
+  readonly nextQuery: () => RevisionQuery | undefined;
 }
 
 /**
@@ -52,9 +52,9 @@ export class RevisionReader {
   /** Sends a query if a watch waits and none is in flight. */
   readNext(): void {
     if (!this.#requests.isReady) return;
-    const query = this.dependencies.wanted();
+    const query = this.dependencies.nextQuery();
     if (query === undefined) return;
-    const { requested: requestNumber, linearizable } = query;
+    const { requestNumber, linearizable } = query;
     const { leader, followed, fanout } = this.dependencies;
     const member =
       this.#hasLeaderFailed || !linearizable ? (followed() ?? leader()) : (leader() ?? followed());
@@ -66,7 +66,7 @@ export class RevisionReader {
       if (!isCurrent) this.#requests.pause();
       if (response?.kind !== "events" || response.users === undefined) return;
       const { revision, users } = response;
-      fanout.tell({ kind: "revision", revision, users, isCurrent: linearizable && isCurrent, requested: requestNumber });
+      fanout.tell({ kind: "revision", revision, users, isCurrent: linearizable && isCurrent, requestNumber });
     });
   }
 

@@ -1,5 +1,5 @@
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import { eventsBelow, keyEventsSubject, isBelowAny } from "@quorate/protocol";
+import { prefixEventsSubject, keyEventsSubject, hasAnyPrefix } from "@quorate/protocol";
 import type { Subjects } from "@quorate/wire";
 import { JsonRequestError, readJsonRequest, type JsonEncoding } from "./json-request";
 
@@ -17,7 +17,7 @@ export interface EventStatus {
 }
 
 /** What a fan-out publishes at the moment. */
-export interface Publishing {
+export interface PublishingState {
   readonly subjects: Subjects;
   /** The revision up to which events are published. 0: unknown. */
   readonly published: Revision;
@@ -41,19 +41,19 @@ const OUTSIDE_PREFIXES_REASON = "only changes below --event-prefixes are publish
 export function eventStatus(
   payload: Uint8Array,
   encoding: JsonEncoding,
-  { subjects, published, areForbidden, prefixes }: Publishing,
+  { subjects, published, areForbidden, prefixes }: PublishingState,
 ): EventStatus {
   const range = parseRange(payload, encoding);
   const subject = range === undefined ? subjects.anyEvent : subjectOf(range, subjects);
   if (areForbidden) return { event_subjects: "off", reason: AUTH_ON_REASON, subject };
   const revision = published === 0 ? {} : { published_revision: `${published}` };
   const on = { event_subjects: "on", ...revision, subject } as const;
-  if (prefixes === undefined || (range !== undefined && isBelowAny(prefixes, range.key))) return on;
+  if (prefixes === undefined || (range !== undefined && hasAnyPrefix(prefixes, range.key))) return on;
   const only = prefixes
     .filter(
-      (prefix) => range === undefined || (range.rangeEnd !== undefined && isBelowAny([range.key], prefix)),
+      (prefix) => range === undefined || (range.rangeEnd !== undefined && hasAnyPrefix([range.key], prefix)),
     )
-    .map((prefix) => eventsBelow(subjects, prefix)!);
+    .map((prefix) => prefixEventsSubject(subjects, prefix)!);
   return only.length > 0 ? { ...on, only } : { event_subjects: "off", reason: OUTSIDE_PREFIXES_REASON, subject };
 }
 
@@ -67,7 +67,7 @@ function parseRange(payload: Uint8Array, encoding: JsonEncoding): KeyRange | und
 function subjectOf({ key, rangeEnd }: KeyRange, subjects: Subjects): string {
   if (rangeEnd !== undefined && key.at(-1) !== SLASH)
     throw new JsonRequestError("key: subjects have a wildcard only for keys below a slash, such as jobs/");
-  const subject = rangeEnd === undefined ? keyEventsSubject(subjects, key) : eventsBelow(subjects, key);
+  const subject = rangeEnd === undefined ? keyEventsSubject(subjects, key) : prefixEventsSubject(subjects, key);
   if (subject === undefined) throw new JsonRequestError("key: it is too long for a subject; use a watch");
   return subject;
 }

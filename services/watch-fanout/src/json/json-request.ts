@@ -12,7 +12,7 @@ export interface ResumePosition {
   readonly events: number;
 }
 
-export const NOW: ResumePosition = { revision: 0 as Revision, events: 0 };
+export const FROM_NOW: ResumePosition = { revision: 0 as Revision, events: 0 };
 
 export function formatResumePosition({ revision, events }: ResumePosition): string {
   return events === 0 ? `${revision}` : `${revision}.${events}`;
@@ -95,7 +95,7 @@ function toWatchRequest(json: JsonValue, encoding: JsonEncoding): JsonWatchReque
 }
 
 function parseStartRevision(start: JsonValue | undefined): ResumePosition {
-  if (start === undefined || start === null) return NOW;
+  if (start === undefined || start === null) return FROM_NOW;
   const position = typeof start === "object" || typeof start === "boolean" ? undefined : parseResumePosition(`${start}`);
   if (position !== undefined) return position;
   throw new JsonRequestError(

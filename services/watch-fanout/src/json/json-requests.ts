@@ -3,7 +3,7 @@ import { traceContextOf, type TraceContext } from "@quorate/telemetry";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import { TOO_MANY_STREAMS, type Application } from "../watch-permissions";
 import { refusalMessage } from "./json-watch";
-import { eventStatus, type Publishing } from "./event-status";
+import { eventStatus, type PublishingState } from "./event-status";
 import { jsonEncodingOf, JsonRequestError, readJsonRequest, type JsonWatchRequest } from "./json-request";
 
 /** A plain NATS client asks for a watch. It gets the messages at `inbox`. */
@@ -20,8 +20,8 @@ export class JsonRequests {
   constructor(
     private readonly transport: Transport,
     /** Queues a request for the actor. Calls `refuse` if too many requests wait. */
-    private readonly tell: (request: JsonOpenMessage, message: InboundMessage, refuse: () => void) => void,
-    private readonly publishing: () => Publishing,
+    private readonly enqueue: (request: JsonOpenMessage, message: InboundMessage, refuse: () => void) => void,
+    private readonly publishing: () => PublishingState,
   ) {}
 
   /** Handles a request for a watch in JSON. Returns false if the request is in protobuf. */
@@ -32,7 +32,7 @@ export class JsonRequests {
       void this.transport.publish(inbox, utf8(json), { whole: true, headers: { "Content-Type": encoding } });
     try {
       const request = readJsonRequest(message.payload, encoding);
-      this.tell(
+      this.enqueue(
         { kind: "json-open", request, inbox, application, trace: traceContextOf(message.headers) },
         message,
         () => respond(refusalMessage(request, TOO_MANY_STREAMS)),
@@ -44,7 +44,7 @@ export class JsonRequests {
   }
 
   /** Responds to a status request: whether there are event subjects, and which one a key has. */
-  readonly tellStatus = (message: InboundMessage): void => {
+  readonly respondWithStatus = (message: InboundMessage): void => {
     const { payload, reply } = message;
     if (reply === undefined) return;
     const encoding = jsonEncodingOf(message) ?? "application/json";

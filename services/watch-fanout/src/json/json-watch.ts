@@ -1,7 +1,7 @@
 import { invariant } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { WatchItem } from "@quorate/watch";
-import { type ResumePosition, NOW, formatResumePosition, type JsonWatchRequest } from "./json-request";
+import { type ResumePosition, FROM_NOW, formatResumePosition, type JsonWatchRequest } from "./json-request";
 import { GrpcCode } from "@quorate/grpc";
 import { messageToJson, type JsonValue, type RevisionTraces, type WatchOrigin } from "@quorate/protocol";
 import type { Refusal } from "../watch-permissions";
@@ -28,7 +28,7 @@ export class JsonWatch {
   /** Where the subscriber resumes after the last message. */
   #resumePosition: ResumePosition;
   /** The revision of the last event, and how many events of it have come. */
-  #lastEvent: ResumePosition = NOW;
+  #lastEvent: ResumePosition = FROM_NOW;
   #isCreated = false;
 
   constructor(
@@ -77,12 +77,12 @@ export class JsonWatch {
   }
 
   /** Returns the last message of a watch that can be resumed elsewhere. It has no number, so that subscribers send a new request. */
-  ended(reason: string): string {
+  endedMessage(reason: string): string {
     return JSON.stringify({ ended: reason, ...this.#resumeFields });
   }
 
   /** Returns the last message of a watch that can't be resumed. */
-  refused(reason: string, fields: { readonly [name: string]: JsonValue } = {}): string {
+  canceledMessage(reason: string, fields: { readonly [name: string]: JsonValue } = {}): string {
     this.#sequence += 1;
     return JSON.stringify({ sequence: this.#sequence, canceled: true, cancel_reason: reason, ...fields });
   }
@@ -92,7 +92,7 @@ export class JsonWatch {
       `mvcc: required revision has been compacted: the events before revision ${compactRevision} are gone. ` +
       "Read the keys again, and watch from the revision after that of the answer";
     const header = toJsonHeader(compactRevision, origin);
-    return this.refused(reason, { compact_revision: `${compactRevision}`, header });
+    return this.canceledMessage(reason, { compact_revision: `${compactRevision}`, header });
   }
 
   *#events(
@@ -159,5 +159,5 @@ function toJsonHeader(revision: Revision, { clusterId, memberId, term }: WatchOr
 /** Returns the only message of a watch that can't begin. */
 export function refusalMessage(request: JsonWatchRequest, { code, text }: Refusal): string {
   const watch = new JsonWatch(request, WATCH_LIMITS);
-  return code === GrpcCode.UNAVAILABLE ? watch.ended(text) : watch.refused(text);
+  return code === GrpcCode.UNAVAILABLE ? watch.endedMessage(text) : watch.canceledMessage(text);
 }

@@ -45,7 +45,7 @@ interface ActiveWatch {
   readonly encoding: JsonEncoding;
   lastHeartbeatAt: number;
   /** Heartbeats in a row that nobody subscribed to. */
-  unheard: number;
+  missedHeartbeats: number;
 }
 
 const WINDOW_BYTES = 512 * 1024;
@@ -108,7 +108,7 @@ export class JsonWatches {
       inbox,
       encoding: request.encoding,
       lastHeartbeatAt: now,
-      unheard: 0,
+      missedHeartbeats: 0,
     });
     hub.open(stream, WINDOW_BYTES, true, flow);
     const { spec, from } = request;
@@ -125,7 +125,7 @@ export class JsonWatches {
   cancel(hub: WatchHub, stream: StreamId, { code, text }: Refusal): void {
     const active = this.#watches.get(stream);
     if (active === undefined) return;
-    this.#send(active, code === GrpcCode.UNAVAILABLE ? active.watch.ended(text) : active.watch.refused(text));
+    this.#send(active, code === GrpcCode.UNAVAILABLE ? active.watch.endedMessage(text) : active.watch.canceledMessage(text));
     this.close(hub, stream);
   }
 
@@ -137,13 +137,13 @@ export class JsonWatches {
     for (const item of items) {
       for (const message of watch.messages(item, origin, traces)) {
         if (this.#send(active, message)) continue;
-        this.#send(active, watch.refused(tooLargeReason(message)));
+        this.#send(active, watch.canceledMessage(tooLargeReason(message)));
         return this.close(hub, stream);
       }
       if (item.kind === "compacted") return this.close(hub, stream);
     }
     if (!watch.isFull) return this.dependencies.tell({ kind: "json-sent", stream, sequence });
-    this.#send(active, watch.ended("this watch has sent its share: ask for the rest, from next_revision on"));
+    this.#send(active, watch.endedMessage("this watch has sent its share: ask for the rest, from next_revision on"));
     this.close(hub, stream);
   }
 
@@ -166,8 +166,8 @@ export class JsonWatches {
     const active = this.#watches.get(stream);
     if (active === undefined) return;
     if (message.kind === "json-sent") return hub.acknowledge(stream, message.sequence);
-    active.unheard = message.hasSubscriber ? 0 : active.unheard + 1;
-    if (active.unheard >= MISSED_HEARTBEATS_MAX) this.close(hub, stream);
+    active.missedHeartbeats = message.hasSubscriber ? 0 : active.missedHeartbeats + 1;
+    if (active.missedHeartbeats >= MISSED_HEARTBEATS_MAX) this.close(hub, stream);
   }
 
   close(hub: WatchHub | undefined, stream: StreamId): void {
@@ -178,7 +178,7 @@ export class JsonWatches {
   end(hub: WatchHub | undefined, reason: string, streams = [...this.#watches.keys()]): void {
     for (const stream of streams) {
       const active = this.#watches.get(stream);
-      if (active !== undefined) this.#send(active, active.watch.ended(reason));
+      if (active !== undefined) this.#send(active, active.watch.endedMessage(reason));
       this.close(hub, stream);
     }
   }

@@ -17,7 +17,7 @@ export interface PublisherElectionMessage {
 export type EventPublisherMessage =
   | PublisherElectionMessage
   /** `isConfirmed`: the broker has received everything that was published before the flush. */
-  | { readonly kind: "flushed"; readonly arrived: boolean };
+  | { readonly kind: "flushed"; readonly isConfirmed: boolean };
 
 /** The stream that a fan-out opens for itself. Subscribers use other ids. */
 export const EVENT_STREAM = 0n as StreamId;
@@ -70,10 +70,10 @@ export class EventPublisher {
 
   /** Stops publishing. The events up to `revision` are not published later either. */
   suppress(hub: WatchHub | undefined, revision: Revision): void {
-    this.elected(hub, { kind: "publisher-election", isElected: false, published: revision });
+    this.onElection(hub, { kind: "publisher-election", isElected: false, published: revision });
   }
 
-  elected(hub: WatchHub | undefined, { isElected, published }: PublisherElectionMessage): void {
+  onElection(hub: WatchHub | undefined, { isElected, published }: PublisherElectionMessage): void {
     if (published > this.#published) this.#published = published;
     if (hub === undefined) return;
     if (!isElected) return this.#close(hub);

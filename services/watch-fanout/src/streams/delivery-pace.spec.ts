@@ -1,21 +1,21 @@
 import { VirtualTime } from "@quorate/base";
 import { NO_PRESSURE } from "@quorate/memory";
-import { create, event, HubBench, one, stream } from "../../../../libs/watch/testing/hub-bench";
-import { DeliveryPace } from "./delivery-pace";
+import { create, event, HubHarness, singleKey, stream } from "../../../../libs/watch/testing/hub-bench";
+import { DeliveryPacer } from "./delivery-pace";
 
 const TURN_BYTES = 2000;
 
 /** Streams 1 to 8 of one client and stream 9 of another get a large event. Stream 10 gets a small one. */
 function start(isShort: boolean) {
-  const bench = new HubBench(10, { smallDeliveryBytesMax: 100 });
+  const bench = new HubHarness(10, { smallDeliveryBytesMax: 100 });
   for (let id = 1; id <= 10; id += 1) {
     bench.open(id, 10_000, true, id === 9 ? "other" : "flood");
-    bench.command(id, create(1, one(id === 10 ? "small" : "large")));
+    bench.command(id, create(1, singleKey(id === 10 ? "small" : "large")));
   }
   bench.deliveries();
   bench.feed([{ ...event("large", 11), bytes: new Uint8Array(1000), headBytes: 1000 }, event("small", 12)]);
   const [clock, goOn] = [new VirtualTime(), jest.fn()];
-  const pace = new DeliveryPace(TURN_BYTES, { clock, memory: { ...NO_PRESSURE, isShort }, goOn });
+  const pace = new DeliveryPacer(TURN_BYTES, { clock, memory: { ...NO_PRESSURE, isUnderPressure: isShort }, scheduleTurn: goOn });
   return {
     hub: bench.hub,
     pace,

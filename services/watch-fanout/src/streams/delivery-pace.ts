@@ -6,7 +6,7 @@ import type { WatchDelivery, WatchHub } from "@quorate/watch";
 const PAUSE_MS = { short: 30, full: 250 };
 
 /** Takes a hub's large deliveries a few at a time, and slowly while memory is short. */
-export class DeliveryPace {
+export class DeliveryPacer {
   #isPaused = false;
   #hasReadHistory = false;
 
@@ -16,21 +16,21 @@ export class DeliveryPace {
       readonly clock: Clock;
       readonly memory: MemoryPressure;
       /** Schedules another turn of the actor. */
-      readonly goOn: () => void;
+      readonly scheduleTurn: () => void;
     },
   ) {}
 
   take(hub: WatchHub): readonly WatchDelivery[] {
-    const { clock, memory, goOn: scheduleTurn } = this.dependencies;
+    const { clock, memory, scheduleTurn } = this.dependencies;
     const { takenBytes: before } = hub.deliveryScheduler;
     const deliveries = hub.takeDeliveries(this.#isPaused ? 0 : this.turnBytes);
     const bytes = hub.deliveryScheduler.takenBytes - before;
     if (bytes === 0) return deliveries;
-    memory.took(bytes);
-    if (memory.isShort) {
+    memory.recordAllocation(bytes);
+    if (memory.isUnderPressure) {
       this.#isPaused = true;
       clock.setTimer(
-        Math.ceil(((memory.isFull ? PAUSE_MS.full : PAUSE_MS.short) * bytes) / this.turnBytes),
+        Math.ceil(((memory.isCritical ? PAUSE_MS.full : PAUSE_MS.short) * bytes) / this.turnBytes),
         () => {
           this.#isPaused = false;
           this.#hasReadHistory = false;

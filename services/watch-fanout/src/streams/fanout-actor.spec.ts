@@ -157,12 +157,12 @@ function start(clientMemory = new ClientMemory()) {
   };
   /** The leader answers all questions so far. */
   const lead = (state: AuthState, at = revision, isCurrent = true): void => {
-    const requested = actor.question?.requested ?? 0;
+    const requested = actor.nextRevisionQuery?.requestNumber ?? 0;
     actor.receive({
       kind: "revision",
       revision: at,
       users: encodeAuth(state),
-      requested,
+      requestNumber: requested,
       isCurrent,
     });
   };
@@ -267,17 +267,17 @@ describe("FanoutActor", () => {
     open(1, fromNow, ANYBODY);
     open(2, fromNow); // a gateway knows what its clients have seen
     expect(told()).toEqual(["opened2", "to2"]);
-    const { requested } = actor.question!;
+    const { requestNumber: requested } = actor.nextRevisionQuery!;
     open(3, fromNow, ANYBODY); // after the question to the leader
     actor.receive({
       kind: "revision",
       revision: 15 as Revision,
       users: encodeAuth(NO_AUTH),
-      requested,
+      requestNumber: requested,
       isCurrent: true,
     });
     expect(told()).toEqual(["to2", "opened1", "to1"]); // the gateway hears of the users, too
-    expect(actor.question?.requested).toBeGreaterThan(requested);
+    expect(actor.nextRevisionQuery?.requestNumber).toBeGreaterThan(requested);
   });
 
   describe("while authentication is on", () => {
@@ -347,9 +347,9 @@ describe("FanoutActor", () => {
       lead(on);
       told();
       follow({ isAuthEnabled: true, authVersion: authVersionOf(on) });
-      expect(actor.question).toBeUndefined();
+      expect(actor.nextRevisionQuery).toBeUndefined();
       follow({ isAuthEnabled: true, authVersion: authVersionOf(changed(on, command)) });
-      expect(actor.question).toBeDefined();
+      expect(actor.nextRevisionQuery).toBeDefined();
       lead(changed(on, command));
       ask(1, ann);
       ask(2, ANYBODY);
@@ -430,7 +430,7 @@ describe("FanoutActor", () => {
         actor.receive(way === "feed" ? feedOf(11, authVersion) : { kind: "history", read });
         told();
         expect([delivered, actor.nextHistoryQuery()]).toEqual([[], undefined]);
-        expect(actor.question).toEqual({ requested: 0, linearizable: false });
+        expect(actor.nextRevisionQuery).toEqual({ requestNumber: 0, linearizable: false });
         lead(revoked, revision, false);
         expect(actor.nextHistoryQuery()?.from).toEqual(read.from);
         actor.receive({ kind: "history", read });
@@ -473,7 +473,7 @@ describe("FanoutActor", () => {
       lead(later);
       told();
       follow({ isAuthEnabled: true, authVersion: authVersionOf(restored) });
-      expect(actor.question).toEqual({ requested: 0, linearizable: true });
+      expect(actor.nextRevisionQuery).toEqual({ requestNumber: 0, linearizable: true });
       for (const isCurrent of [false, true]) {
         lead(restored, revision, isCurrent);
         ask(1, ANYBODY);

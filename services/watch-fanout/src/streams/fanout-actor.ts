@@ -1,5 +1,5 @@
 import { type Actor, assertNever } from "@quorate/base";
-import { mostWatching, type NamedWatchers } from "@quorate/inspection";
+import { topWatchers, type NamedWatchers } from "@quorate/inspection";
 import type { MemoryPressure } from "@quorate/memory";
 import type { Revision } from "@quorate/mvcc";
 import type { WatchOrigin } from "@quorate/protocol";
@@ -22,11 +22,11 @@ import {
   type EventPublisherMessage,
   type PublisherElectionMessage,
 } from "../publishing/event-publisher";
-import { DeliveryPace } from "./delivery-pace";
+import { DeliveryPacer } from "./delivery-pace";
 import { FanoutSpans } from "./fanout-spans";
 import type { FeedMessage } from "../feed/feed-follower";
 import type { HistoryMessage } from "../feed/history-reader";
-import type { RevisionMessage, RevisionQuestion } from "../feed/revision-reader";
+import type { RevisionMessage, RevisionQuery } from "../feed/revision-reader";
 import {
   SubscriberStreams,
   type ControlMessage,
@@ -89,7 +89,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
   readonly #permissions: WatchPermissions;
   readonly #eventPublisher: EventPublisher;
   readonly #spans: FanoutSpans;
-  readonly #pacer: DeliveryPace;
+  readonly #pacer: DeliveryPacer;
   #hub: WatchHub | undefined;
   #origin: Omit<WatchOrigin, "authVersion"> = { clusterId: 0n, memberId: 0n, term: 0 };
   /** The revision in the last position from the followed node. */
@@ -102,7 +102,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     private readonly options: FanoutActorOptions,
     private readonly dependencies: FanoutActorDependencies,
   ) {
-    this.#pacer = new DeliveryPace(options.deliveryTurnBytes, { ...dependencies, goOn: () => this.#scheduleTurn() });
+    this.#pacer = new DeliveryPacer(options.deliveryTurnBytes, { ...dependencies, scheduleTurn: () => this.#scheduleTurn() });
     this.#spans = new FanoutSpans(dependencies.tracer);
     this.#permissions = new WatchPermissions(dependencies.tokens);
     this.#streams = new SubscriberStreams(options, {
@@ -131,19 +131,19 @@ export class FanoutActor implements Actor<FanoutMessage> {
   }
 
   /** The query that must be sent to the cluster now, if any. */
-  get question(): RevisionQuestion | undefined {
+  get nextRevisionQuery(): RevisionQuery | undefined {
     if (this.#hub === undefined) return undefined;
-    const { areOutdated, areDoubted: needConfirmation } = this.#permissions;
-    if (areOutdated) return { requested: 0, linearizable: false };
+    const { areOutdated, needConfirmation } = this.#permissions;
+    if (areOutdated) return { requestNumber: 0, linearizable: false };
     const requestNumber = this.#streams.waitingForLeader;
     return requestNumber === undefined && !needConfirmation
       ? undefined
-      : { requested: requestNumber ?? 0, linearizable: true };
+      : { requestNumber: requestNumber ?? 0, linearizable: true };
   }
 
   /** With authentication on, only chosen prefixes may be published, because the broker knows no roles. */
   get areEventsForbidden(): boolean {
-    return this.options.eventPrefixes === undefined && this.#permissions.areNeeded;
+    return this.options.eventPrefixes === undefined && this.#permissions.isAuthRequired;
   }
 
   get clusterId(): bigint {
@@ -155,8 +155,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
   }
 
   /** The revision from which the home member should keep its history. `undefined`: no watcher needs any. */
-  neededFrom(): Revision | undefined {
-    return this.hasWatchers ? this.#hub?.neededFrom() : undefined;
+  retainFromRevision(): Revision | undefined {
+    return this.hasWatchers ? this.#hub?.retainFromRevision() : undefined;
   }
 
   get wantsPrevious(): boolean {
@@ -177,8 +177,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return this.#streams.size;
   }
 
-  get isStarved(): boolean {
-    return this.#streams.isStarved;
+  get isCutOffWithoutLeader(): boolean {
+    return this.#streams.isCutOffWithoutLeader;
   }
 
   watchersByUser(): Map<string, number> {
@@ -186,7 +186,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
   }
 
   watchersByService(): NamedWatchers[] {
-    return mostWatching(this.#streams.namedWatchers());
+    return topWatchers(this.#streams.namedWatchers());
   }
 
   /** Called before the process ends. Plain clients then ask another fan-out at once. */
@@ -207,8 +207,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
     switch (message.kind) {
       case "feed": {
         const { batch, trace } = message;
-        if (trace !== undefined) this.#spans.fed(trace);
-        if (batch.traces !== undefined) this.#streams.traced(batch.traces);
+        if (trace !== undefined) this.#spans.onFeedBatch(trace);
+        if (batch.traces !== undefined) this.#streams.addTraces(batch.traces);
         this.#origin = { ...this.#origin, term: Math.max(this.#origin.term, batch.term) };
         this.#permissions.recordNodeVersion(batch);
         if (!batch.bare && !this.#permissions.areOutdated) return this.#hub?.feed(batch);
@@ -235,7 +235,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       case "publisher-election":
         return this.#onElection(message);
       case "flushed":
-        return this.#eventPublisher.flushed(this.#hub, message.arrived);
+        return this.#eventPublisher.flushed(this.#hub, message.isConfirmed);
       case "json-open":
         this.#spans.created(undefined, message.trace);
         return this.#streams.openJson(message);
@@ -275,7 +275,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     const { clusterId, memberId, term, revision, compactRevision } = position;
     const isSameNode = this.#origin.memberId === memberId;
     this.#origin = { clusterId, memberId, term };
-    this.#permissions.follow(position);
+    this.#permissions.onPosition(position);
     if (this.areEventsForbidden) this.#eventPublisher.suppress(this.#hub, revision);
     if (this.#hub === undefined) {
       this.dependencies.logger.info("serving watches", { revision });
@@ -298,8 +298,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
   }
 
   #onRevision(message: RevisionMessage): void {
-    const { requested: requestNumber, revision, isCurrent } = message;
-    if (this.#permissions.learn(message)) {
+    const { requestNumber, revision, isCurrent } = message;
+    if (this.#permissions.update(message)) {
       this.#streams.usersChanged();
       if (this.areEventsForbidden) this.#eventPublisher.suppress(this.#hub, revision);
     }
@@ -314,7 +314,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
         "authentication is on, so event subjects are silent: use watches, or choose keys with --event-prefixes",
       );
     this.#isPublishingSuppressed = isSuppressed;
-    this.#eventPublisher.elected(this.#hub, { ...message, isElected: message.isElected && !isSuppressed });
+    this.#eventPublisher.onElection(this.#hub, { ...message, isElected: message.isElected && !isSuppressed });
   }
 
   #onFeedLost(): void {

@@ -23,7 +23,7 @@ export class FanoutSpans {
   }
 
   /** A feed batch has arrived that holds events of a sampled request. */
-  fed(trace: TraceContext): void {
+  onFeedBatch(trace: TraceContext): void {
     const span = this.#start("watch-fanout deliver", trace, "producer");
     if (span !== undefined) this.#delivering.push(span);
   }

@@ -1,6 +1,6 @@
 import { Deque } from "@quorate/base";
 import { revisionOfEvent, type RevisionTraces } from "@quorate/protocol";
-import { contained } from "@quorate/telemetry";
+import { guardTelemetry } from "@quorate/telemetry";
 import type { WatchItem } from "@quorate/watch";
 
 /** How many traces are kept. They take about 1.5 MB. A watcher that is further behind gets its events without traces. */
@@ -25,7 +25,7 @@ export class RecentTraces {
 
   /** Returns only the traces of these events, since a subscriber may not be allowed to know of other writes. */
   forItems(items: readonly WatchItem[]): RevisionTraces | undefined {
-    return this.#newest === 0 ? undefined : contained("tracing", () => this.#find(items));
+    return this.#newest === 0 ? undefined : guardTelemetry("tracing", () => this.#find(items));
   }
 
   #find(items: readonly WatchItem[]): RevisionTraces | undefined {

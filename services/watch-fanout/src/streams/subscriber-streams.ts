@@ -1,5 +1,5 @@
 import { encodedPayload, type Clock, type Payload } from "@quorate/base";
-import { NAMELESS, type NamedWatchers } from "@quorate/inspection";
+import { UNNAMED_CLIENTS, type NamedWatchers } from "@quorate/inspection";
 import type { ClientMemory } from "@quorate/memory";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import type { Logger, TraceContext } from "@quorate/telemetry";
@@ -77,7 +77,7 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly permissions: WatchPermissions;
-  readonly quotas?: Pick<WatcherQuotas, "isOn" | "reserve">;
+  readonly quotas?: Pick<WatcherQuotas, "isActive" | "reserve">;
   /** Default: watchers may take any memory. */
   readonly clientMemory?: ClientMemory | undefined;
   readonly publish: (subject: string, payload: Payload, headers?: Headers) => void;
@@ -173,7 +173,7 @@ export class SubscriberStreams {
   }
 
   /** True if the fan-out is cut off, and its node names no leader yet. Once the node does, events usually flow again. */
-  get isStarved(): boolean {
+  get isCutOffWithoutLeader(): boolean {
     return this.#openedWhileCutOff !== undefined && !this.#knowsLeader;
   }
 
@@ -195,7 +195,7 @@ export class SubscriberStreams {
   /** One item for each stream of an application. */
   *namedWatchers(): Iterable<NamedWatchers> {
     for (const { application, watchers } of this.#applicationStreams())
-      yield { name: application.service ?? NAMELESS, watchers };
+      yield { name: application.service ?? UNNAMED_CLIENTS, watchers };
   }
 
   *#applicationStreams(): Iterable<{ readonly application: Application; readonly watchers: number }> {
@@ -205,7 +205,7 @@ export class SubscriberStreams {
     for (const [id, application] of this.#json.applications()) yield { application, watchers: count(id) };
   }
 
-  traced(traces: RevisionTraces): void {
+  addTraces(traces: RevisionTraces): void {
     this.#traces.add(traces);
   }
 
@@ -402,7 +402,7 @@ export class SubscriberStreams {
     return {
       ...this.dependencies.origin(),
       ...(lineageMark && { lineageMark }),
-      ...(this.isStarved && { isCutOff: true }),
+      ...(this.isCutOffWithoutLeader && { isCutOff: true }),
     };
   }
 
@@ -462,7 +462,7 @@ export class SubscriberStreams {
       this.#checkMemory(permissions.flowOf(application, reply), ranges);
     const forbidden = refusal();
     const user =
-      forbidden === undefined && quotas?.isOn === true ? permissions.userOf(application) : undefined;
+      forbidden === undefined && quotas?.isActive === true ? permissions.userOf(application) : undefined;
     if (user === undefined || ranges.length === 0) return done(forbidden);
     quotas!.reserve(user, ranges.length, (quota) => {
       const overQuota: Refusal | undefined = quota && {

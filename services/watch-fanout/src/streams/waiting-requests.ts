@@ -2,10 +2,10 @@ import type { Revision } from "@quorate/mvcc";
 import type { WatchCommand } from "@quorate/watch";
 
 interface WaitingRequest {
-  readonly requested: number;
+  readonly requestNumber: number;
   readonly bytes: number;
   /** Executes the request, given the revision that the store had reached after it arrived. */
-  readonly carryOut: (revision: Revision) => void;
+  readonly execute: (revision: Revision) => void;
 }
 
 /** The memory limit for waiting requests. Without a quorum none completes, and every subscriber repeats its request each second. */
@@ -19,7 +19,7 @@ export class WaitingRequests {
 
   /** The number of the newest request that waits. */
   get newest(): number | undefined {
-    return this.#waiting.at(-1)?.requested;
+    return this.#waiting.at(-1)?.requestNumber;
   }
 
   get size(): number {
@@ -39,15 +39,15 @@ export class WaitingRequests {
   add(bytes: number, execute: (revision: Revision) => void): void {
     this.#lastRequestNumber += 1;
     this.#bytes += bytes;
-    this.#waiting.push({ requested: this.#lastRequestNumber, bytes, carryOut: execute });
+    this.#waiting.push({ requestNumber: this.#lastRequestNumber, bytes, execute });
   }
 
   /** Executes all requests up to this number. */
   executeUpTo(requestNumber: number, revision: Revision): void {
-    const due = this.#waiting.filter((waiting) => waiting.requested <= requestNumber);
-    this.#waiting = this.#waiting.filter((waiting) => waiting.requested > requestNumber);
+    const due = this.#waiting.filter((waiting) => waiting.requestNumber <= requestNumber);
+    this.#waiting = this.#waiting.filter((waiting) => waiting.requestNumber > requestNumber);
     for (const { bytes } of due) this.#bytes -= bytes;
-    for (const { carryOut: execute } of due) execute(revision);
+    for (const { execute } of due) execute(revision);
   }
 
   clear(): void {

@@ -3,11 +3,11 @@ import { join } from "node:path";
 import { BackupRepository, chainTo, openBlobStore } from "@quorate/backup";
 import { randomInteger, seededPrng } from "@quorate/base";
 
-import { run, type Finished } from "../../../harness/child-process";
+import { run, type ProcessResult } from "../../../harness/child-process";
 import { EtcdClient } from "../../../harness/etcd-client";
 import { etcdProgram, EtcdServer, findProgram } from "../../../harness/etcd-server";
 import { eventually } from "../../../harness/eventually";
-import { KeptProcess } from "../../../harness/supervised-process";
+import { ManagedProcess } from "../../../harness/supervised-process";
 import { MemberCluster } from "../../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../../harness/repository";
 import { temporaryDirectory } from "../../../harness/temporary-directory";
@@ -81,7 +81,7 @@ class Shop {
   }
 
   /** Checks that the output has only the bad change, and that its command takes that back. */
-  async expectShownAndUndone({ stdout, exitCode }: Finished): Promise<void> {
+  async expectShownAndUndone({ stdout, exitCode }: ProcessResult): Promise<void> {
     const path = deploymentPath("shop", this.victim);
     const lines = stdout
       .trimEnd()
@@ -159,7 +159,7 @@ async function compact(address: string, isSaved?: (revision: number) => Promise<
     const members = owned.use(await MemberCluster.plan({ members: 1 }));
     members.startInitialMembers();
     const { address, dataDir } = members.planOf(await members.leader());
-    const agent = new KeptProcess({
+    const agent = new ManagedProcess({
       command: [
         ...[nodeExecutable, serviceMain("quorate"), "backup", "agent", "--continuous"],
         ...["--data-dir", dataDir, "--target", join(directory, "backups")],

@@ -8,7 +8,7 @@ import { buffer, text } from "node:stream/consumers";
 import { run } from "../../../harness/child-process";
 import { findProgram } from "../../../harness/etcd-server";
 import { eventually } from "../../../harness/eventually";
-import { KeptProcess } from "../../../harness/supervised-process";
+import { ManagedProcess } from "../../../harness/supervised-process";
 import { freePorts } from "../../../harness/ports";
 import { temporaryDirectory, type TemporaryDirectory } from "../../../harness/temporary-directory";
 
@@ -44,9 +44,9 @@ export interface ControlPlaneOptions {
 /** Kubernetes without nodes: unmodified API servers, which keep their objects in a store, and all controllers. */
 export class ControlPlane implements AsyncDisposable {
   readonly #directory: TemporaryDirectory;
-  readonly #processes: KeptProcess[] = [];
+  readonly #processes: ManagedProcess[] = [];
   readonly #servers: readonly string[];
-  #controllers: KeptProcess | undefined;
+  #controllers: ManagedProcess | undefined;
 
   private constructor(directory: TemporaryDirectory, ports: readonly number[]) {
     this.#directory = directory;
@@ -198,8 +198,8 @@ export class ControlPlane implements AsyncDisposable {
     ]);
   }
 
-  #start(name: string, command: readonly string[]): KeptProcess {
-    const process = new KeptProcess({ command, logPath: this.#path(`${name}.log`) });
+  #start(name: string, command: readonly string[]): ManagedProcess {
+    const process = new ManagedProcess({ command, logPath: this.#path(`${name}.log`) });
     this.#processes.push(process);
     process.start();
     return process;

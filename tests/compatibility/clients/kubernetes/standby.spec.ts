@@ -1,5 +1,5 @@
 import { SecuredMembers } from "../../../harness/secured-members";
-import { succeed, twoSites } from "../../../harness/two-sites";
+import { succeed, startTwoSites } from "../../../harness/two-sites";
 import { ControlPlane, missingPrograms } from "./control-plane";
 import { NodeLeases } from "./node-leases";
 
@@ -16,7 +16,7 @@ const FLAGS: Record<string, string> = { cacert: "etcd-cafile", cert: "etcd-certf
       flags: ["--election-timeout=2000"],
     });
     const { operator, members } = cluster;
-    await twoSites(cluster, ["m2", "m3"]);
+    await startTwoSites(cluster, ["m2", "m3"]);
     await using plane = await ControlPlane.start({
       endpoints: [cluster.names.map((name) => `https://${cluster.addressOf(name)}`)],
       flags: operator.login.map((flag) => flag.replace(/\w+/, (name) => FLAGS[name]!)),

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { run, succeed } from "../../../harness/child-process";
 import { findProgram } from "../../../harness/etcd-server";
 import { HttpCaller } from "../../../harness/http-caller";
-import { KeptProcess } from "../../../harness/supervised-process";
+import { ManagedProcess } from "../../../harness/supervised-process";
 import { freePorts } from "../../../harness/ports";
 import { CLIENT } from "../users";
 
@@ -47,7 +47,7 @@ const QUICK_FAILOVER: PatroniTiming = { ttl: 20, loop_wait: 1, retry_timeout: 9 
 
 /** A PostgreSQL server with its Patroni. */
 export class PatroniNode {
-  readonly #process: KeptProcess;
+  readonly #process: ManagedProcess;
   readonly #api: HttpCaller;
 
   private constructor(
@@ -56,7 +56,7 @@ export class PatroniNode {
     private readonly ports: { readonly api: number; readonly postgres: number },
   ) {
     this.#api = new HttpCaller(`127.0.0.1:${ports.api}`);
-    this.#process = new KeptProcess({
+    this.#process = new ManagedProcess({
       command: [
         ...["setpriv", `--reuid=${USER}`, `--regid=${USER}`, "--clear-groups"],
         ...["patroni", join(directory, "patroni.yaml")],

@@ -74,10 +74,10 @@ describeWithPatroni("two servers of PostgreSQL under Patroni", () => {
     const { primary, timeline } = await pair(nodes);
     const renewals = (): number => primary.log.split("the leader with the lock").length;
     for (const victim of [await leaderOf(cluster, 20_000), "gateway1", "gateway2"]) {
-      await cluster.tell("kill", victim);
+      await cluster.control("kill", victim);
       const before = renewals();
       await eventually("the primary to renew its lock", { withinMs: 20_000 }, () => renewals() > before + 2);
-      await cluster.tell("start", victim);
+      await cluster.control("start", victim);
     }
     const after = await pair(nodes);
     expect([after.primary.name, after.timeline]).toEqual([primary.name, timeline]);

@@ -1,6 +1,6 @@
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { listApplications } from "@quorate/broker";
+import { writeSecretList } from "@quorate/broker";
 import { newBrokerCredentials } from "@quorate/transport-nats";
 
 import { clientPaths } from "../../../harness/certificate-directory";
@@ -50,7 +50,7 @@ const RUNTIMES: readonly (readonly [string, CommandLine])[] = [
     const credentialsFile = join(secrets, "client-app.nkey");
     mkdirSync(secrets);
     writeFileSync(credentialsFile, newBrokerCredentials().seed, { mode: 0o600 });
-    listApplications(secrets, ["client-app"], []);
+    writeSecretList(secrets, ["client-app"], []);
     const certificates = stack.use(await certificatesDirectory()).path;
     const flags = ["--nats-clients", secrets];
     const cluster = stack.use(

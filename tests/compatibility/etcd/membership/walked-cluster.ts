@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { testCertificate, testKey } from "@quorate/testing";
 
-import { CapturedOutput, killAndWait, run, type Finished } from "../../../harness/child-process";
+import { CapturedOutput, killAndWait, run, type ProcessResult } from "../../../harness/child-process";
 import { etcdProgram } from "../../../harness/etcd-server";
 import { eventually } from "../../../harness/eventually";
 import { freePorts } from "../../../harness/ports";
@@ -250,7 +250,7 @@ export class WalkedCluster implements AsyncDisposable {
     return stdout;
   }
 
-  #etcdctl({ clientUrl }: WalkedMember, words: readonly string[], seconds: number): Promise<Finished> {
+  #etcdctl({ clientUrl }: WalkedMember, words: readonly string[], seconds: number): Promise<ProcessResult> {
     const flags = [
       ...[`--endpoints=${clientUrl}`, `--command-timeout=${seconds}s`, `--dial-timeout=${seconds}s`],
       ...(this.options.hasTls ? CLIENT_TLS : []),

@@ -6,13 +6,13 @@ import {
   type Operation,
   type StoreRequest,
 } from "../history";
-import { execute, type Stamp } from "../naive-contents";
+import { execute, type VersionFactory } from "../naive-contents";
 import { contentsText, operationText, resultText } from "../operation-text";
 import { HistoryViolation, NotCheckedError } from "../violation";
 import type { SearchEntry } from "./history-search";
 import { EMPTY_STATE, KeyValueModel, type KeyValueState } from "./key-value-model";
 import { partitions } from "./partition";
-import { PiecewiseSearch, SearchLimitError, type Furthest } from "./piecewise-search";
+import { SegmentedSearch, SearchLimitError, type LongestTotalOrder } from "./piecewise-search";
 import { VersionIdentities } from "./version-identities";
 
 /** The limits of the search. A history beyond them counts as not checked. */
@@ -93,7 +93,7 @@ export function checkLinearizable(
         throw new SearchLimitError(`${limits.timeMsMax} ms`);
     };
     const entries = part.map((operation) => toSearchEntry(operation, identities));
-    const search = new PiecewiseSearch(entries, EMPTY_STATE, model, { ...limits, onStep });
+    const search = new SegmentedSearch(entries, EMPTY_STATE, model, { ...limits, onStep });
     try {
       const furthest = search.run();
       if (furthest !== undefined) throw new HistoryViolation(describeViolation(part, furthest));
@@ -122,7 +122,7 @@ function toSearchEntry(operation: Operation, identities: VersionIdentities): Sea
     operation,
     calledAt,
     returnedAt: isUnknown ? undefined : returnedAt,
-    sameAs: isUnknown ? JSON.stringify(request) : "",
+    effectKey: isUnknown ? JSON.stringify(request) : "",
     observedAt: Math.min(Infinity, ...observedTimes),
   };
 }
@@ -162,9 +162,9 @@ function assertCheckable(
   }
 }
 
-function describeViolation(part: readonly Operation[], furthest: Furthest<Operation, KeyValueState>): string {
+function describeViolation(part: readonly Operation[], furthest: LongestTotalOrder<Operation, KeyValueState>): string {
   const { order, state, blocked } = furthest;
-  const stamp: Stamp = ({ key, value }) => ({ key, value, createRevision: 0, modRevision: 0, version: 0 });
+  const stamp: VersionFactory = ({ key, value }) => ({ key, value, createRevision: 0, modRevision: 0, version: 0 });
   const expected = execute(state.contents, blocked.request, stamp).result;
   return [
     "no order of the operations explains all answers.",

@@ -19,7 +19,7 @@ export interface SearchEntry<Operation> {
   /** `undefined` if the outcome is unknown. */
   readonly returnedAt: number | undefined;
   /** A key for the operation's effect, only for unknown outcomes. Operations with the same key have the same effect, so only the first of them must be tried. */
-  readonly sameAs: string;
+  readonly effectKey: string;
   /**
    * Only for unknown outcomes: the time when a client first saw the written value; Infinity if none did. Operations
    * that were seen early are tried first.
@@ -34,7 +34,7 @@ export interface SearchEnd<Operation, State> {
 }
 
 /** The longest order that a search has found, the resulting state, and an operation that must come next but can't. */
-export interface SearchDepth<Operation, State> {
+export interface LongestOrder<Operation, State> {
   readonly order: readonly Operation[];
   readonly state: State;
   readonly blocked: Operation;
@@ -109,7 +109,7 @@ export class HistorySearch<Operation, State> {
   #pendingCount: number;
   #started = false;
   /** The longest order so far. */
-  deepest: SearchDepth<Operation, State> | undefined;
+  deepest: LongestOrder<Operation, State> | undefined;
 
   /**
    * @param onStep Called with each step. Throws to stop the search. Its argument is the memory needed for one more
@@ -273,9 +273,9 @@ function buildTimeline<Operation>(entries: readonly SearchEntry<Operation>[]): {
   const groups = new Map<string, UnknownGroup<Operation>["members"][number][]>();
   moments.forEach(({ entry, at, isCall }, position) => {
     if (entry.returnedAt === undefined) {
-      const group = groups.get(entry.sameAs) ?? [];
+      const group = groups.get(entry.effectKey) ?? [];
       group.push({ entry, entryIndex: at, position });
-      groups.set(entry.sameAs, group);
+      groups.set(entry.effectKey, group);
     } else if (isCall) {
       const partner = { kind: "return", entry, position: returnPositions.get(at)! } as ReturnNode<Operation>;
       returns.set(at, partner);

@@ -5,7 +5,7 @@ import {
   type Contents,
   type Effect,
   type SameVersion,
-  type Stamp,
+  type VersionFactory,
 } from "../naive-contents";
 import type { SearchModel } from "./history-search";
 import type { VersionIdentities } from "./version-identities";
@@ -28,7 +28,7 @@ const sameValue: SameVersion = (a, b) => a.value === b.value && a.lease === b.le
  * compares a mod revision, `identities` tells which value had that revision.
  */
 export class KeyValueModel implements SearchModel<Operation, KeyValueState> {
-  readonly #stamp: Stamp;
+  readonly #stamp: VersionFactory;
 
   /** @param granted The leases whose grant is in the history. Others are not checked. */
   constructor(

@@ -1,6 +1,6 @@
 import {
   HistorySearch,
-  type SearchDepth,
+  type LongestOrder,
   type SearchEnd,
   type SearchEntry,
   type SearchModel,
@@ -12,9 +12,9 @@ export class SearchLimitError extends Error {
 }
 
 /** The longest order that was found, over all segments. */
-export type Furthest<Operation, State> = SearchDepth<Operation, State>;
+export type LongestTotalOrder<Operation, State> = LongestOrder<Operation, State>;
 
-export interface PiecewiseOptions {
+export interface SegmentedSearchOptions {
   readonly operationsMax: number;
   /** Called for each step of the search, as in `HistorySearch`. It throws to stop the search. */
   readonly onStep: (addedBytes: number) => void;
@@ -24,18 +24,18 @@ export interface PiecewiseOptions {
 const OPERATIONS_MIN = 64;
 
 /** Searches a long history in segments. It splits the history at idle moments, when no operation with a response was in progress. There, all later operations follow all earlier ones in every possible order. The segments are searched one after another. If one has no solution, the search backtracks into the one before. Unused writes with an unknown outcome are passed on to the next segment. */
-export class PiecewiseSearch<Operation, State> {
+export class SegmentedSearch<Operation, State> {
   readonly #segments: readonly (readonly SearchEntry<Operation>[])[];
   readonly #stack: HistorySearch<Operation, State>[] = [];
   /** For each segment, the start states that were already tried. */
   readonly #triedStarts: SearchEnd<Operation, State>[][];
-  #furthest: Furthest<Operation, State> | undefined;
+  #furthest: LongestTotalOrder<Operation, State> | undefined;
 
   constructor(
     entries: readonly SearchEntry<Operation>[],
     private readonly initial: State,
     private readonly model: SearchModel<Operation, State>,
-    private readonly options: PiecewiseOptions,
+    private readonly options: SegmentedSearchOptions,
   ) {
     this.#segments = splitAtIdleMoments(entries);
     this.#triedStarts = this.#segments.map(() => []);
@@ -45,7 +45,7 @@ export class PiecewiseSearch<Operation, State> {
    * @returns `undefined` if there is an order. Otherwise the longest one that was found.
    * @throws {SearchLimitError} A segment has too many operations.
    */
-  run(): Furthest<Operation, State> | undefined {
+  run(): LongestTotalOrder<Operation, State> | undefined {
     const longest = Math.max(0, ...this.#segments.map(({ length }) => length));
     if (longest > this.options.operationsMax)
       throw new SearchLimitError(`${longest} operations without a moment at which none was under way`);

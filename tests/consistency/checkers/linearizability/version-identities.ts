@@ -1,5 +1,5 @@
-import { carriedOut, isOk, type Operation } from "../history";
-import { violated } from "../violation";
+import { executedSteps, isOk, type Operation } from "../history";
+import { reportViolation } from "../violation";
 
 /**
  * Collects from the responses which value had which mod revision, and when written values were first seen. If a
@@ -19,7 +19,7 @@ export class VersionIdentities {
           this.#observe(comparison.key, comparison.equals, operation.calledAt);
       }
       if (!isOk(operation)) continue;
-      for (const [step, result] of carriedOut(operation)) {
+      for (const [step, result] of executedSteps(operation)) {
         if (step.kind === "put") this.#identify(step.key, step.value, operation.outcome.revision, operation);
         if (result.kind !== "range") continue;
         for (const { key, value, modRevision } of result.kvs) {
@@ -49,7 +49,7 @@ export class VersionIdentities {
     const name = versionKey(key, value);
     const knownRevision = this.#revisions.get(name);
     if (knownRevision !== undefined && knownRevision !== revision)
-      violated("one version has two revisions", { key, value, known: knownRevision, revision, operation });
+      reportViolation("one version has two revisions", { key, value, known: knownRevision, revision, operation });
     this.#revisions.set(name, revision);
     this.#knownRevisions.add(versionKey(key, revision));
   }

@@ -2,7 +2,7 @@ import type { Operation } from "../history";
 import { operationText } from "../operation-text";
 import { HistoryViolation } from "../violation";
 import { findCycle, type Cycle } from "./cycle-search";
-import { dependencyGraph } from "./dependency-graph";
+import { buildDependencyGraph } from "./dependency-graph";
 import { listTransactions } from "./list-transactions";
 import { versionOrders } from "./version-orders";
 
@@ -27,7 +27,7 @@ export function checkListAppend(operations: readonly Operation[]): ListAppendSta
     const lines = anomalies.slice(0, SHOWN_MAX).map(({ kind, what }) => `  ${kind}: ${what}`);
     throw new HistoryViolation([`${anomalies.length} lists are wrong:`, ...lines].join("\n"));
   }
-  const graph = dependencyGraph(transactions, orders);
+  const graph = buildDependencyGraph(transactions, orders);
   const cycle = findCycle(graph);
   if (cycle !== undefined) throw new HistoryViolation(describeCycle(cycle));
   return {

@@ -122,18 +122,18 @@ function components(graph: DependencyGraph, kinds: readonly DependencyKind[]): S
   const open: ListTransaction[] = [];
   const isOpen = new Set<ListTransaction>();
   const result: Set<ListTransaction>[] = [];
-  const enter = (node: ListTransaction): { one: ListTransaction; nextEdge: number } => {
+  const enter = (node: ListTransaction): { node: ListTransaction; nextEdge: number } => {
     index.set(node, index.size);
     low.set(node, index.get(node)!);
     open.push(node);
     isOpen.add(node);
-    return { one: node, nextEdge: 0 };
+    return { node, nextEdge: 0 };
   };
   for (const root of graph.keys()) {
     if (index.has(root)) continue;
     const path = [enter(root)];
     for (let top = path.at(-1); top !== undefined; top = path.at(-1)) {
-      const { one } = top;
+      const { node: one } = top;
       const dependency = graph.get(one)![top.nextEdge];
       if (dependency !== undefined) {
         top.nextEdge += 1;
@@ -143,7 +143,7 @@ function components(graph: DependencyGraph, kinds: readonly DependencyKind[]): S
         continue;
       }
       path.pop();
-      const parent = path.at(-1)?.one;
+      const parent = path.at(-1)?.node;
       if (parent !== undefined) low.set(parent, Math.min(low.get(parent)!, low.get(one)!));
       if (low.get(one) !== index.get(one)) continue;
       const component = new Set(open.splice(open.lastIndexOf(one)));

@@ -24,7 +24,7 @@ export type DependencyGraph = ReadonlyMap<ListTransaction, readonly Dependency[]
  *
  * @param orders The version order of each key that was read, or written with effect.
  */
-export function dependencyGraph(
+export function buildDependencyGraph(
   transactions: readonly ListTransaction[],
   orders: ReadonlyMap<string, VersionOrder>,
 ): DependencyGraph {

@@ -1,4 +1,4 @@
-import { carriedOut, isOk, mayChange, stepsOf, type Operation, type TxnStep } from "../history";
+import { executedSteps, isOk, mayChange, stepsOf, type Operation, type TxnStep } from "../history";
 
 /** A list at some moment: the value of a key, with its elements separated by commas. */
 export interface ListVersion {
@@ -24,7 +24,7 @@ export interface ListTransaction {
  * Returns the value of a list. Elements are named `transaction.number`, so those of one transaction have a common
  * prefix.
  */
-export function listText(elements: readonly string[]): string {
+export function formatList(elements: readonly string[]): string {
   return elements.join(",");
 }
 
@@ -46,7 +46,7 @@ export function listTransactions(operations: readonly Operation[]): ListTransact
       const status = operation.outcome.kind === "unknown" ? "unknown" : "aborted";
       return [{ name, operation, status, reads: [], writes: writesOf(stepsOf(request), 0) }];
     }
-    const executed = carriedOut(operation);
+    const executed = executedSteps(operation);
     const reads = executed.flatMap(([step, result]): ListVersion[] => {
       if (step.kind !== "range" || result.kind !== "range") return [];
       if (result.kvs.length === 0) return [{ key: step.key, modRevision: 0, elements: [] }];

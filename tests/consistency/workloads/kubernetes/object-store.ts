@@ -10,7 +10,7 @@ export interface StoredObject {
 }
 
 /** The result of a guarded write: its revision, or the present object if it has changed or is gone. */
-export type Guarded =
+export type GuardedWriteResult =
   | { readonly done: true; readonly revision: number }
   | { readonly done: false; readonly current: StoredObject | undefined };
 
@@ -54,13 +54,13 @@ export class ObjectStore {
     return response.succeeded ? revisionOf(response.responses[0]?.responsePut) : undefined;
   }
 
-  async update(key: string, value: string, version: number): Promise<Guarded> {
+  async update(key: string, value: string, version: number): Promise<GuardedWriteResult> {
     return this.#writeIfUnchanged(key, version, {
       requestPut: { key: Buffer.from(key), value: Buffer.from(value) },
     });
   }
 
-  async delete(key: string, version: number): Promise<Guarded> {
+  async delete(key: string, version: number): Promise<GuardedWriteResult> {
     return this.#writeIfUnchanged(key, version, { requestDeleteRange: { key: Buffer.from(key) } });
   }
 
@@ -123,7 +123,7 @@ export class ObjectStore {
     key: string,
     version: number,
     request: etcdserverpb.RequestOp.$Properties,
-  ): Promise<Guarded> {
+  ): Promise<GuardedWriteResult> {
     const response = await this.#client.txn({
       compare: [unchanged(key, version)],
       success: [request],

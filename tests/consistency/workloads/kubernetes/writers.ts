@@ -10,7 +10,7 @@ export interface ApiServer {
 }
 
 /** An acknowledged write. */
-export interface Acknowledged {
+export interface AcknowledgedObjectWrite {
   readonly revision: number;
   readonly key: string;
   /** `undefined`: the object was deleted. */
@@ -33,15 +33,15 @@ export function manifest(key: string, generation: number): string {
 export async function write(
   { store, caches }: ApiServer,
   options: { readonly writes: number; readonly prng: Prng; readonly names: readonly (readonly string[])[] },
-): Promise<readonly Acknowledged[]> {
+): Promise<readonly AcknowledgedObjectWrite[]> {
   const { prng, names } = options;
-  const acknowledged: Acknowledged[] = [];
+  const acknowledged: AcknowledgedObjectWrite[] = [];
   while (acknowledged.length < options.writes) {
     const kind = randomInteger(prng, 0, caches.length - 1);
     const keysOfKind = names[kind] ?? [];
     const key = keysOfKind[randomInteger(prng, 0, keysOfKind.length - 1)] ?? "";
     const cached = caches[kind]?.objects.get(key);
-    let result: Acknowledged | undefined;
+    let result: AcknowledgedObjectWrite | undefined;
     if (cached === undefined) result = await create(store, key);
     else if (randomInteger(prng, 0, 9) < 2) result = await remove(store, cached);
     else result = await update(store, cached);
@@ -50,14 +50,14 @@ export async function write(
   return acknowledged;
 }
 
-async function create(store: ObjectStore, key: string): Promise<Acknowledged | undefined> {
+async function create(store: ObjectStore, key: string): Promise<AcknowledgedObjectWrite | undefined> {
   const value = manifest(key, 1);
   const revision = await store.create(key, value);
   return revision === undefined ? undefined : { revision, key, value };
 }
 
 /** Works like GuaranteedUpdate: tries the cached object first, then the one from the store. */
-async function update(store: ObjectStore, cached: StoredObject): Promise<Acknowledged | undefined> {
+async function update(store: ObjectStore, cached: StoredObject): Promise<AcknowledgedObjectWrite | undefined> {
   for (let object: StoredObject | undefined = cached; object !== undefined;) {
     const value = manifest(object.key, generationOf(object.value) + 1);
     const outcome = await store.update(object.key, value, object.version);
@@ -67,7 +67,7 @@ async function update(store: ObjectStore, cached: StoredObject): Promise<Acknowl
   return undefined;
 }
 
-async function remove(store: ObjectStore, cached: StoredObject): Promise<Acknowledged | undefined> {
+async function remove(store: ObjectStore, cached: StoredObject): Promise<AcknowledgedObjectWrite | undefined> {
   for (let object: StoredObject | undefined = cached; object !== undefined;) {
     const outcome = await store.delete(object.key, object.version);
     if (outcome.done) return { revision: outcome.revision, key: object.key, value: undefined };

@@ -7,15 +7,15 @@ import { corruptData, stateCorruption, type Corruption } from "../../../e2e/corr
 import { eventually } from "../../../harness/eventually";
 import { brokerOf } from "../../../harness/process-tree";
 import { shuffled } from "../nemesis";
-import type { KeptMembers } from "./supervised-members";
+import type { SupervisedMembers } from "./supervised-members";
 
 /** The faults from which a cluster with `--auto-heal` must recover by itself. */
-export const INJURIES = ["wipe-disk", "damage-state", "damage-log", "hang-broker"] as const;
-export type Injury = (typeof INJURIES)[number];
+export const HEALABLE_FAULTS = ["wipe-disk", "damage-state", "damage-log", "hang-broker"] as const;
+export type HealableFault = (typeof HEALABLE_FAULTS)[number];
 
 const BROKER_REPLACED_MS = 10_000;
 
-const CORRUPTIONS: Readonly<Record<Exclude<Injury, "hang-broker">, Readonly<Record<string, Corruption>>>> = {
+const CORRUPTIONS: Readonly<Record<Exclude<HealableFault, "hang-broker">, Readonly<Record<string, Corruption>>>> = {
   "wipe-disk": {
     "no folder": (memberDir) => rmSync(memberDir, { recursive: true }),
     "an empty folder": (memberDir) => {
@@ -28,7 +28,7 @@ const CORRUPTIONS: Readonly<Record<Exclude<Injury, "hang-broker">, Readonly<Reco
 };
 
 /** The path of the copy of a member's disk from before the fault. */
-function diskCopyPath(cluster: KeptMembers, name: string): string {
+function diskCopyPath(cluster: SupervisedMembers, name: string): string {
   return join(cluster.dataDir, `${name}.before`);
 }
 
@@ -38,9 +38,9 @@ function diskCopyPath(cluster: KeptMembers, name: string): string {
  * @returns What was done, for people.
  * @throws {NotInTimeError} A broker that hangs was not replaced.
  */
-export async function injure(
-  cluster: KeptMembers,
-  victims: ReadonlyMap<string, Injury>,
+export async function injectFaults(
+  cluster: SupervisedMembers,
+  victims: ReadonlyMap<string, HealableFault>,
   prng: Prng,
 ): Promise<string> {
   const descriptions = [...victims].map(async ([name, fault]) => {
@@ -53,15 +53,15 @@ export async function injure(
 }
 
 /** Gives a member the disk that it had before its fault, like a volume that mounts at last. */
-export async function giveDiskBack(cluster: KeptMembers, name: string): Promise<void> {
-  await cluster.kept(name).kill();
+export async function restoreDisk(cluster: SupervisedMembers, name: string): Promise<void> {
+  await cluster.supervisorOf(name).kill();
   rmSync(cluster.memberDir(name), { recursive: true, force: true });
   cpSync(diskCopyPath(cluster, name), cluster.memberDir(name), { recursive: true });
-  cluster.kept(name).start();
+  cluster.supervisorOf(name).start();
 }
 
-async function hangBroker(cluster: KeptMembers, name: string): Promise<string> {
-  const broker = brokerOf(cluster.kept(name).pid!)!;
+async function hangBroker(cluster: SupervisedMembers, name: string): Promise<string> {
+  const broker = brokerOf(cluster.supervisorOf(name).pid!)!;
   const from = performance.now();
   process.kill(broker, "SIGSTOP");
   await eventually(
@@ -73,7 +73,7 @@ async function hangBroker(cluster: KeptMembers, name: string): Promise<string> {
 }
 
 async function corruptDisk(
-  cluster: KeptMembers,
+  cluster: SupervisedMembers,
   name: string,
   corruptions: Readonly<Record<string, Corruption>>,
   prng: Prng,
@@ -81,7 +81,7 @@ async function corruptDisk(
   const memberDir = cluster.memberDir(name);
   const order = shuffled(prng, Object.keys(corruptions));
   // A graceful stop leaves other files than a crash.
-  await cluster.kept(name).kill(randomPick(prng, ["SIGKILL", "SIGKILL", "SIGTERM"] as const));
+  await cluster.supervisorOf(name).kill(randomPick(prng, ["SIGKILL", "SIGKILL", "SIGTERM"] as const));
   rmSync(diskCopyPath(cluster, name), { recursive: true, force: true });
   cpSync(memberDir, diskCopyPath(cluster, name), { recursive: true, filter: (path) => !path.endsWith(".sock") });
   const applied = order.find((what) => {
@@ -93,6 +93,6 @@ async function corruptDisk(
       throw error;
     }
   });
-  cluster.kept(name).start();
+  cluster.supervisorOf(name).start();
   return applied!;
 }

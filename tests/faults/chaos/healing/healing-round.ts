@@ -2,13 +2,13 @@ import { seededPrng, type Prng } from "@quorate/base";
 
 import { NotInTimeError } from "../../../harness/eventually";
 import { shuffled } from "../nemesis";
-import { judgeRound, type JudgedOptions, type RoundReport, type Play } from "../round";
-import { giveDiskBack, injure, type Injury } from "./data-faults";
-import { KeptMembers } from "./supervised-members";
+import { runAndCheckRound, type CommonRoundOptions, type RoundReport, type RoundContext } from "../round";
+import { restoreDisk, injectFaults, type HealableFault } from "./data-faults";
+import { SupervisedMembers } from "./supervised-members";
 
-export interface HealingRoundOptions extends JudgedOptions {
+export interface HealingRoundOptions extends CommonRoundOptions {
   /** The faults to inject. Each comes at least once, in this order. Then they are chosen at random until the time is over. */
-  readonly injuries: readonly Injury[];
+  readonly faults: readonly HealableFault[];
   readonly members: number;
   /** How many members get a fault at the same moment. */
   readonly atOnce: number;
@@ -29,9 +29,9 @@ export function runHealingRound(
   options: HealingRoundOptions,
   onProgress: (line: string) => void,
 ): Promise<RoundReport> {
-  return judgeRound(options, onProgress, async () => {
+  return runAndCheckRound(options, onProgress, async () => {
     // A short log makes new members fetch a snapshot.
-    const cluster = await KeptMembers.start(
+    const cluster = await SupervisedMembers.start(
       options.members,
       options.seed % 2 === 0 ? ["--log-keep-bytes", "65536"] : [],
     );
@@ -39,9 +39,9 @@ export function runHealingRound(
       cluster,
       ready: () => cluster.untilHealthy(HEALED_WITHIN_MS),
       callEveryMs: CALL_EVERY_MS,
-      play: (parts) => runFaults(options, cluster, parts),
+      runFaults: (parts) => runFaults(options, cluster, parts),
       exitViolations: () =>
-        cluster.ownExits
+        cluster.unrequestedExits
           .filter(({ code }) => !ALLOWED_EXITS.includes(code))
           .map(
             ({ name, code }) =>
@@ -53,17 +53,17 @@ export function runHealingRound(
 
 async function runFaults(
   options: HealingRoundOptions,
-  cluster: KeptMembers,
-  { loads, onProgress: note }: Play,
-): Promise<ReadonlyMap<Injury, number>> {
+  cluster: SupervisedMembers,
+  { loads, onProgress: note }: RoundContext,
+): Promise<ReadonlyMap<HealableFault, number>> {
   const prng = seededPrng(options.seed);
   const until = performance.now() + options.seconds * 1000;
-  const pendingFaults = [...options.injuries];
-  const faultCounts = new Map<Injury, number>();
+  const pendingFaults = [...options.faults];
+  const faultCounts = new Map<HealableFault, number>();
   while (pendingFaults.length > 0 || performance.now() < until) {
     const victims = assignFaults(options, cluster, pendingFaults, prng);
     const from = performance.now();
-    note(await injure(cluster, victims, prng));
+    note(await injectFaults(cluster, victims, prng));
     await untilHealed(cluster, victims, note);
     note(`whole after ${((performance.now() - from) / 1000).toFixed(1)} s`);
     for (const fault of victims.values()) faultCounts.set(fault, (faultCounts.get(fault) ?? 0) + 1);
@@ -74,19 +74,19 @@ async function runFaults(
 }
 
 function assignFaults(
-  { injuries, atOnce }: HealingRoundOptions,
-  cluster: KeptMembers,
-  pendingFaults: Injury[],
+  { faults: injuries, atOnce }: HealingRoundOptions,
+  cluster: SupervisedMembers,
+  pendingFaults: HealableFault[],
   prng: Prng,
-): Map<string, Injury> {
+): Map<string, HealableFault> {
   const names = shuffled(prng, cluster.members).slice(0, atOnce);
   return new Map(names.map((name) => [name, pendingFaults.shift() ?? shuffled(prng, injuries)[0]!]));
 }
 
 /** Waits until the cluster is healthy. While a majority has its data, the cluster must heal itself. Otherwise it may wait, but must not change its membership meanwhile: once the members get their disks back, it is healthy again, and the checkers find every write. */
 async function untilHealed(
-  cluster: KeptMembers,
-  victims: ReadonlyMap<string, Injury>,
+  cluster: SupervisedMembers,
+  victims: ReadonlyMap<string, HealableFault>,
   onProgress: (line: string) => void,
 ): Promise<void> {
   const corruptMembers = [...victims].filter(([, fault]) => fault !== "hang-broker").map(([name]) => name);
@@ -108,6 +108,6 @@ async function untilHealed(
     if (isWritable || corruptMembers.length === 0) return await cluster.untilHealthy(HEALED_WITHIN_MS);
     const name = corruptMembers.shift()!;
     onProgress(`the cluster waits: ${name} gets its disk back`);
-    await giveDiskBack(cluster, name);
+    await restoreDisk(cluster, name);
   }
 }

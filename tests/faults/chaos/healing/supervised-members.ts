@@ -23,9 +23,9 @@ const HEALING_FLAGS = ["--auto-heal", "--auto-heal-limit", "100"];
  * A cluster of `quorate member --auto-heal`. A process that ends is started again with the same command, as by Kubernetes. Nothing else
  * helps it.
  */
-export class KeptMembers implements AddressedCluster, AsyncDisposable {
+export class SupervisedMembers implements AddressedCluster, AsyncDisposable {
   /** The exits that the test did not cause. */
-  readonly ownExits: { readonly name: string; readonly code: number | null }[] = [];
+  readonly unrequestedExits: { readonly name: string; readonly code: number | null }[] = [];
   readonly #processes = new Map<string, SupervisedProcess>();
   /** The members' ids in hexadecimal, as they were when the cluster was last healthy. */
   #ids: ReadonlyMap<string, string> = new Map();
@@ -33,8 +33,8 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
 
   private constructor(private readonly plan: MemberCluster) {}
 
-  static async start(members: number, flags: readonly string[]): Promise<KeptMembers> {
-    return KeptMembers.keep(await MemberCluster.plan({ members, flags: [...HEALING_FLAGS, ...flags] }));
+  static async start(members: number, flags: readonly string[]): Promise<SupervisedMembers> {
+    return SupervisedMembers.supervise(await MemberCluster.plan({ members, flags: [...HEALING_FLAGS, ...flags] }));
   }
 
   /**
@@ -42,8 +42,8 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
    *
    * @param wrapCommand Returns the command that runs a member's command on its host.
    */
-  static keep(plan: MemberCluster, wrapCommand = (_name: string, command: string[]) => command): KeptMembers {
-    const cluster = new KeptMembers(plan);
+  static supervise(plan: MemberCluster, wrapCommand = (_name: string, command: string[]) => command): SupervisedMembers {
+    const cluster = new SupervisedMembers(plan);
     for (const name of cluster.members) {
       const supervised = new SupervisedProcess({
         launch: () => ({
@@ -52,7 +52,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
           output: join(cluster.dataDir, `${name}.log`),
         }),
         exited: ({ code }) => {
-          cluster.ownExits.push({ name, code });
+          cluster.unrequestedExits.push({ name, code });
           return RESTART_AFTER_MS;
         },
       });
@@ -101,7 +101,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
     return this.plan.planOf(name).dataDir;
   }
 
-  kept(name: string): SupervisedProcess {
+  supervisorOf(name: string): SupervisedProcess {
     return this.#processes.get(name)!;
   }
 

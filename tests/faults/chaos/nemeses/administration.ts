@@ -5,14 +5,14 @@ import { wireId } from "@quorate/protocol";
 
 import { CallError, EtcdClient, etcdMethods } from "../../../harness/etcd-client";
 import { eventually } from "../../../harness/eventually";
-import type { Nemesis, Scene } from "../nemesis";
+import type { Nemesis, NemesisContext } from "../nemesis";
 
 const CALL_MS = 5000;
 const SETTLED_WITHIN_MS = 60_000;
 const PAUSE_RANGE_MS = [200, 1500] as const;
 
 /** Moves the leadership from member to member. */
-export function moveLeader(context: Scene): Nemesis {
+export function moveLeader(context: NemesisContext): Nemesis {
   return repeatedly(context, "moves the leadership", async (client) => {
     const { processes } = context.cluster;
     const ids = processes.flatMap(({ memberId }) => memberId ?? []);
@@ -22,7 +22,7 @@ export function moveLeader(context: Scene): Nemesis {
 }
 
 /** Compacts all but the newest revisions, and defragments now and then. */
-export function compaction(context: Scene): Nemesis {
+export function compaction(context: NemesisContext): Nemesis {
   return repeatedly(context, "compacts and defragments", async (client) => {
     await context.compact();
     await client.call(etcdMethods.defragment, {});
@@ -30,7 +30,7 @@ export function compaction(context: Scene): Nemesis {
 }
 
 /** Adds a learner, promotes it if possible, then removes it and ends its process. */
-export function membership({ cluster }: Scene): Nemesis {
+export function membership({ cluster }: NemesisContext): Nemesis {
   const initialMembers = new Set(cluster.processes.flatMap(({ memberId }) => memberId ?? []));
   let joining: Promise<unknown> = Promise.resolve();
   return {
@@ -81,7 +81,7 @@ async function promote(address: string, memberId: string): Promise<void> {
   }
 }
 
-function repeatedly(context: Scene, description: string, act: (client: EtcdClient) => Promise<void>): Nemesis {
+function repeatedly(context: NemesisContext, description: string, act: (client: EtcdClient) => Promise<void>): Nemesis {
   const { cluster, prng } = context;
   let isStopped = false;
   let work: Promise<void> = Promise.resolve();

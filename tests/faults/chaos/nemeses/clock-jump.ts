@@ -2,7 +2,7 @@ import { dirname, join } from "node:path";
 import { randomPick } from "@quorate/base";
 
 import { clockEnvironment, setClock } from "../../../harness/clock-jumps";
-import { victims, type Nemesis, type Scene, type Whom } from "../nemesis";
+import { chooseVictims, type Nemesis, type NemesisContext, type FaultTarget } from "../nemesis";
 
 const HOUR_MS = 3_600_000;
 const MONTH_MS = 30 * 24 * HOUR_MS;
@@ -20,13 +20,13 @@ export function environmentWithClock(membersDir: string, name: string): Readonly
 }
 
 /** Moves the wall clocks of some members by different times, and back at the end. */
-export function clockJump(context: Scene, target: Whom): Nemesis {
+export function clockJump(context: NemesisContext, target: FaultTarget): Nemesis {
   const { cluster, prng } = context;
   const clock = (name: string): string => clockFileOf(dirname(cluster.memberDir(name)), name);
   let names: readonly string[] = [];
   return {
     async start() {
-      names = await victims(context, target);
+      names = await chooseVictims(context, target);
       const jumps = names.map((name) => ({ name, byMs: randomPick(prng, JUMPS_MS) }));
       for (const { name, byMs } of jumps) setClock(clock(name), byMs);
       return `set clocks by ${jumps.map(({ name, byMs }) => `${byMs} ms at ${name}`).join(", ")}`;

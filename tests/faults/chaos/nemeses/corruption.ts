@@ -10,7 +10,7 @@ import { eventually } from "../../../harness/eventually";
 import { leaderOf, waitForAppliedIndex } from "../../../harness/member-states";
 import { markAllDurable } from "../../../harness/power-loss";
 import { nodeExecutable, serviceMain } from "../../../harness/repository";
-import { victims, type Nemesis, type Scene } from "../nemesis";
+import { chooseVictims, type Nemesis, type NemesisContext } from "../nemesis";
 
 const HEALED_WITHIN_MS = 90_000;
 const STATUS_TIMEOUT_MS = 2000;
@@ -33,25 +33,25 @@ const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
 };
 
 /** Corrupts files of one member. The next member may be corrupted only after this one has all data again. */
-export function corruption(context: Scene): Nemesis {
+export function corruption(context: NemesisContext): Nemesis {
   const { cluster, prng } = context;
   let victim: string | undefined;
   return {
     async start() {
-      [victim] = await victims(context, randomPick(prng, ["one", "leader"] as const));
-      await cluster.tell("kill", victim!);
+      [victim] = await chooseVictims(context, randomPick(prng, ["one", "leader"] as const));
+      await cluster.control("kill", victim!);
       // The restart moves write-ahead logs into tables. Without it a corrupt log would take the member's identity, and
       // the member would have to be replaced.
-      await recovered(context, victim!);
+      await recoverMember(context, victim!);
       await pause(WRITES_MS);
-      await cluster.tell("kill", victim!);
+      await cluster.control("kill", victim!);
       const kind = randomPick(prng, Object.keys(CORRUPTIONS));
       const description = corruptFiles(CORRUPTIONS[kind]!, cluster.memberDir(victim!)) ? kind : `nothing (no ${kind})`;
-      await cluster.tell("start", victim!);
+      await cluster.control("start", victim!);
       return `damaged ${description} of ${victim}`;
     },
     async heal() {
-      if (victim !== undefined) await recovered(context, victim);
+      if (victim !== undefined) await recoverMember(context, victim);
     },
   };
 }
@@ -70,17 +70,17 @@ function corruptFiles(corrupt: Corruption, memberDir: string): boolean {
 }
 
 /** Starts a member until it has the leader's data, and runs the documented command if the member asks for it. */
-export async function recovered({ cluster }: Scene, name: string): Promise<void> {
-  await cluster.tell("start", name);
+export async function recoverMember({ cluster }: NemesisContext, name: string): Promise<void> {
+  await cluster.control("start", name);
   await eventually(`${name} to be whole`, { withinMs: HEALED_WITHIN_MS }, async () => {
-    if (cluster.kept(name).lastingExitCode !== undefined) {
+    if (cluster.supervisorOf(name).fatalExitCode !== undefined) {
       const memberDir = cluster.memberDir(name);
       if (readdirSync(memberDir).includes("fenced.json"))
         await run(nodeExecutable, [serviceMain("quorate"), "member", "recover", "--data-dir", memberDir], {
           timeoutMs: HEALED_WITHIN_MS,
         });
       markAllDurable(memberDir);
-      await cluster.tell("start", name);
+      await cluster.control("start", name);
     }
     const leader = await leaderOf(cluster, STATUS_TIMEOUT_MS);
     const { appliedIndex } = await waitForAppliedIndex(cluster, leader, 0, STATUS_TIMEOUT_MS);

@@ -3,7 +3,7 @@ import { randomPick } from "@quorate/base";
 import { eventually } from "../../../harness/eventually";
 import { leaderOf, waitForAppliedIndex } from "../../../harness/member-states";
 import { crashWithPowerLoss } from "./disk";
-import { shuffled, someLeader, type Nemesis, type Scene } from "../nemesis";
+import { shuffled, leaderOrAnyMember, type Nemesis, type NemesisContext } from "../nemesis";
 
 /* Sequences of faults that broke other systems. */
 
@@ -17,42 +17,42 @@ const SNAPSHOT_WITHIN_MS = 60_000;
 export const LOG_KEEP_ENTRIES = 200;
 
 /** Pauses a minority while the others acknowledge writes. Then one of the others loses its unsynced data, and restarts while only the minority runs. The two are a majority, so one of them must have every acknowledged write. This sequence caused a split brain in NATS JetStream. */
-export function minorityWakes(context: Scene): Nemesis {
+export function minorityWakes(context: NemesisContext): Nemesis {
   const { cluster, prng } = context;
   let names: readonly string[] = [];
   return {
     async start() {
-      const leader = await someLeader(context);
+      const leader = await leaderOrAnyMember(context);
       const [pausedFollower, third] = shuffled(
         prng,
         cluster.members.filter((name) => name !== leader),
       );
       if (pausedFollower === undefined || third === undefined) return "too few members to wake a minority";
       names = [leader, pausedFollower, third];
-      await cluster.tell("pause", pausedFollower);
+      await cluster.control("pause", pausedFollower);
       await waitForEntries(context, leader, ENTRIES_WRITTEN);
-      await cluster.tell("pause", leader);
+      await cluster.control("pause", leader);
       await crashWithPowerLoss(context, [third]);
-      await cluster.tell("start", third);
-      await cluster.tell("resume", pausedFollower);
+      await cluster.control("start", third);
+      await cluster.control("resume", pausedFollower);
       return `${pausedFollower} slept, ${third} lost its power and wakes with it, ${leader} sleeps`;
     },
     async heal() {
       for (const name of names) {
-        await cluster.tell("resume", name);
-        await cluster.tell("start", name);
+        await cluster.control("resume", name);
+        await cluster.control("start", name);
       }
     },
   };
 }
 
 /** Isolates a member until the others have compacted the entries that it misses, so that it needs a snapshot. */
-export function blackholeUntilSnapshot(context: Scene): Nemesis {
+export function blackholeUntilSnapshot(context: NemesisContext): Nemesis {
   const { cluster, prng } = context;
   let name = "";
   return {
     async start() {
-      const leader = await someLeader(context);
+      const leader = await leaderOrAnyMember(context);
       const followers = cluster.members.filter((member) => member !== leader);
       if (followers.length === 0) return "nobody to cut off";
       name = randomPick(prng, followers);
@@ -75,7 +75,7 @@ export function blackholeUntilSnapshot(context: Scene): Nemesis {
 }
 
 /** Lets clients write for a while. Writes may fail if other faults are active. */
-async function waitForEntries({ cluster }: Scene, leader: string, count: number): Promise<void> {
+async function waitForEntries({ cluster }: NemesisContext, leader: string, count: number): Promise<void> {
   try {
     const { appliedIndex } = await waitForAppliedIndex(cluster, leader, 0, STEP_MS);
     await waitForAppliedIndex(cluster, leader, appliedIndex + count, STEP_MS);

@@ -1,16 +1,16 @@
-import { victims, type Nemesis, type Scene, type Whom } from "../nemesis";
+import { chooseVictims, type Nemesis, type NemesisContext, type FaultTarget } from "../nemesis";
 
 /** Sends SIGSTOP, and SIGCONT at the end. Peers see a host that hangs; the process continues with its old state. */
-export function freeze(context: Scene, target: Whom): Nemesis {
+export function freeze(context: NemesisContext, target: FaultTarget): Nemesis {
   let names: readonly string[] = [];
   return {
     async start() {
-      names = await victims(context, target);
-      for (const name of names) await context.cluster.tell("pause", name);
+      names = await chooseVictims(context, target);
+      for (const name of names) await context.cluster.control("pause", name);
       return `paused ${names.join(", ")}`;
     },
     async heal() {
-      for (const name of names) await context.cluster.tell("resume", name);
+      for (const name of names) await context.cluster.control("resume", name);
     },
   };
 }

@@ -1,6 +1,6 @@
 import { diskFaultsEnvironment } from "../../../harness/disk-faults";
-import { preloadingAvailable, unitedEnvironments } from "../../../harness/preloaded-library";
-import type { Nemesis, Scene } from "../nemesis";
+import { preloadingAvailable, mergeEnvironments } from "../../../harness/preloaded-library";
+import type { Nemesis, NemesisContext } from "../nemesis";
 import { compaction, membership, moveLeader } from "./administration";
 import { clockJump, environmentWithClock } from "./clock-jump";
 import { corruption } from "./corruption";
@@ -10,7 +10,7 @@ import { freeze } from "./freeze";
 import { kill, restartStorm } from "./kill";
 import { partition, slowLinks } from "./partition";
 
-export type NemesisFactory = (context: Scene) => Nemesis;
+export type NemesisFactory = (context: NemesisContext) => Nemesis;
 
 /** All faults, by their names for `--fault`. */
 export const NEMESES = {
@@ -64,7 +64,7 @@ export const PLANTED = { "lying-disks": lyingDisks } satisfies Record<string, Ne
 
 export type Fault = keyof typeof NEMESES | keyof typeof PLANTED;
 
-export function nemesisOf(fault: Fault, context: Scene): Nemesis {
+export function nemesisOf(fault: Fault, context: NemesisContext): Nemesis {
   return { ...NEMESES, ...PLANTED }[fault](context);
 }
 
@@ -113,7 +113,7 @@ export function nodeEnvironment(
   membersDir: string,
   name: string,
 ): Readonly<Record<string, string>> {
-  return unitedEnvironments([
+  return mergeEnvironments([
     ...(faults.some((fault) => ON_FAULTY_DISKS.has(fault)) ? [diskFaultsEnvironment(membersDir)] : []),
     ...(faults.some((fault) => ON_SET_CLOCKS.has(fault)) ? [environmentWithClock(membersDir, name)] : []),
   ]);

@@ -2,19 +2,19 @@ import { setTimeout as pause } from "node:timers/promises";
 
 import { randomInteger, randomPick } from "@quorate/base";
 
-import { victims, type Nemesis, type Scene, type Whom } from "../nemesis";
+import { chooseVictims, type Nemesis, type NemesisContext, type FaultTarget } from "../nemesis";
 
 /** Sends `kill -9`, and starts the process at the end. */
-export function kill(context: Scene, target: Whom): Nemesis {
+export function kill(context: NemesisContext, target: FaultTarget): Nemesis {
   let names: readonly string[] = [];
   return {
     async start() {
-      names = await victims(context, target);
-      await Promise.all(names.map((name) => context.cluster.tell("kill", name)));
+      names = await chooseVictims(context, target);
+      await Promise.all(names.map((name) => context.cluster.control("kill", name)));
       return `killed ${names.join(", ")}`;
     },
     async heal() {
-      for (const name of names) await context.cluster.tell("start", name);
+      for (const name of names) await context.cluster.control("start", name);
     },
   };
 }
@@ -22,7 +22,7 @@ export function kill(context: Scene, target: Whom): Nemesis {
 const STORM_PAUSE_MS = [100, 1500] as const;
 
 /** Kills and starts members one after another, before they have caught up. */
-export function restartStorm(context: Scene): Nemesis {
+export function restartStorm(context: NemesisContext): Nemesis {
   const { cluster, prng } = context;
   let isStopped = false;
   let storm: Promise<void> = Promise.resolve();
@@ -31,8 +31,8 @@ export function restartStorm(context: Scene): Nemesis {
       storm = (async () => {
         while (!isStopped) {
           const name = randomPick(prng, cluster.members);
-          await cluster.tell("kill", name);
-          await cluster.tell("start", name);
+          await cluster.control("kill", name);
+          await cluster.control("start", name);
           await pause(randomInteger(prng, ...STORM_PAUSE_MS));
         }
       })();

@@ -1,13 +1,13 @@
 import { randomInteger, randomPick } from "@quorate/base";
 
 import type { TcpLink } from "../../../harness/tcp-link";
-import { someLeader, type Nemesis, type Scene } from "../nemesis";
+import { leaderOrAnyMember, type Nemesis, type NemesisContext } from "../nemesis";
 
 /**
  * The links to break: those of a member or of the leader, one route (both ends can still reach others), all of a
  * broker, or only the direct connections past the brokers.
  */
-export type Cut = "member" | "leader" | "route" | "broker" | "gateway" | "direct";
+export type PartitionTarget = "member" | "leader" | "route" | "broker" | "gateway" | "direct";
 
 const LINK_FAULTS = {
   cut: (link) => link.cut(),
@@ -21,7 +21,7 @@ const LINK_FAULTS = {
 } satisfies Record<string, (link: TcpLink) => void>;
 
 /** Breaks links, so that they carry nothing, carry one direction only, or are closed at one end only. */
-export function partition(context: Scene, target: Cut): Nemesis {
+export function partition(context: NemesisContext, target: PartitionTarget): Nemesis {
   return linkNemesis(context, target, () => {
     const how = randomPick(context.prng, Object.keys(LINK_FAULTS) as (keyof typeof LINK_FAULTS)[]);
     return { how, apply: LINK_FAULTS[how] };
@@ -29,7 +29,7 @@ export function partition(context: Scene, target: Cut): Nemesis {
 }
 
 /** Links with a long delay or little bandwidth. */
-export function slowLinks(context: Scene, target: Cut): Nemesis {
+export function slowLinks(context: NemesisContext, target: PartitionTarget): Nemesis {
   const { prng } = context;
   return linkNemesis(context, target, () => {
     const delayMs = randomInteger(prng, 20, 800);
@@ -47,8 +47,8 @@ export function slowLinks(context: Scene, target: Cut): Nemesis {
 }
 
 function linkNemesis(
-  context: Scene,
-  target: Cut,
+  context: NemesisContext,
+  target: PartitionTarget,
   chooseFault: () => { readonly how: string; readonly apply: (link: TcpLink) => void },
 ): Nemesis {
   let links: readonly TcpLink[] = [];
@@ -67,8 +67,8 @@ function linkNemesis(
 }
 
 async function chooseLinks(
-  context: Scene,
-  target: Cut,
+  context: NemesisContext,
+  target: PartitionTarget,
 ): Promise<{ readonly what: string; readonly links: readonly TcpLink[] }> {
   const { cluster, prng } = context;
   switch (target) {
@@ -77,7 +77,7 @@ async function chooseLinks(
     case "gateway": {
       const name =
         target === "leader"
-          ? await someLeader(context)
+          ? await leaderOrAnyMember(context)
           : randomPick(prng, target === "member" ? cluster.members : cluster.namesOf("kv-gateway"));
       return { what: `links of ${name}`, links: cluster.linksOf(name) };
     }

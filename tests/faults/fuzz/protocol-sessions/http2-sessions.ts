@@ -1,6 +1,6 @@
 import { gzipSync } from "node:zlib";
 import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/base";
-import { framed } from "@quorate/grpc";
+import { frameMessage } from "@quorate/grpc";
 import { bodyOf, UNARY, watchMessages } from "../hostile/hostile-requests";
 import { JSON_PATHS, ODD_HEADERS, ODD_PATHS } from "./http1-sessions";
 import { jsonText } from "./json-texts";
@@ -66,13 +66,13 @@ function grpcCall(prng: Prng): Call {
   if (randomChance(prng, 0.2))
     return {
       path: "/etcdserverpb.Watch/Watch",
-      body: Buffer.concat(watchMessages(prng).map(framed)),
+      body: Buffer.concat(watchMessages(prng).map(frameMessage)),
       headers,
     };
   const { path, type } = randomPick(prng, UNARY);
-  if (randomChance(prng, 0.98)) return { path, body: framed(bodyOf(type, prng)), headers };
+  if (randomChance(prng, 0.98)) return { path, body: frameMessage(bodyOf(type, prng)), headers };
   // A few KiB that become up to a million empty entries.
-  const body = framed(gzipSync(Buffer.alloc(2 ** randomInteger(prng, 10, 21), Buffer.of(0x0a, 0))));
+  const body = frameMessage(gzipSync(Buffer.alloc(2 ** randomInteger(prng, 10, 21), Buffer.of(0x0a, 0))));
   body[0] = 1;
   return { path, body, headers: [...headers, ["grpc-encoding", "gzip"]] };
 }

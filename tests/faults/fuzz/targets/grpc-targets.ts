@@ -1,6 +1,6 @@
 import { gzipSync } from "node:zlib";
 import { concatBytes, utf8 } from "@quorate/base";
-import { framed, MessageReader } from "../../../../libs/grpc/src/messages";
+import { frameMessage, MessageReader } from "../../../../libs/grpc/src/messages";
 import { encodeHeaders, HeaderDecoder } from "@quorate/grpc";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
 
@@ -41,11 +41,11 @@ export const grpcTargets: readonly FuzzTarget[] = [
     seeds: () => [
       concatBytes([
         Uint8Array.of(255),
-        framed(utf8("one")),
-        framed(new Uint8Array(0)),
-        framed(utf8("three")),
+        frameMessage(utf8("one")),
+        frameMessage(new Uint8Array(0)),
+        frameMessage(utf8("three")),
       ]),
-      concatBytes([Uint8Array.of(2), framed(utf8("in small parts"))]),
+      concatBytes([Uint8Array.of(2), frameMessage(utf8("in small parts"))]),
     ],
     dictionary: [Uint8Array.of(0, 0, 0x20, 0, 0), Uint8Array.of(0, 0xff, 0xff, 0xff, 0xff)],
   }),
@@ -59,7 +59,7 @@ export const grpcTargets: readonly FuzzTarget[] = [
     externalPerByte: 1024,
     seeds: () => {
       const packed = new Uint8Array(gzipSync(utf8("text text text text")));
-      const message = framed(packed);
+      const message = frameMessage(packed);
       message[0] = 1;
       return [concatBytes([Uint8Array.of(255), message]), concatBytes([Uint8Array.of(7), message, message])];
     },

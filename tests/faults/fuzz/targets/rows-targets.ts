@@ -155,18 +155,18 @@ function manifestBody(): Uint8Array {
  * invariant.
  */
 export const rowsTargets: readonly FuzzTarget[] = [
-  logRow("log-entry", log.entryKey(5), log.decodeEntryRow, log.entryRow, [
+  logRow("log-entry", log.entryKey(5), log.decodeEntryRow, log.encodeEntryRow, [
     { index: 5 as LogIndex, term: 2 as Term, type: "command", chain: 77, data: utf8("data") },
     { index: 5 as LogIndex, term: 2 as Term, type: "empty", chain: 0, data: new Uint8Array(0) },
   ]),
-  logRow("log-hard-state", log.META_KEYS.hardState, log.decodeHardStateRow, log.hardStateRow, [
+  logRow("log-hard-state", log.META_KEYS.hardState, log.decodeHardStateRow, log.encodeHardStateRow, [
     { term: 2 as Term, vote: 3n as MemberId, commit: 9 as LogIndex },
     { term: 2 as Term, vote: undefined, commit: 9 as LogIndex },
   ]),
-  logRow("log-configuration", log.META_KEYS.configuration, log.decodeConfigurationRow, log.configurationRow, [
+  logRow("log-configuration", log.META_KEYS.configuration, log.decodeConfigurationRow, log.encodeConfigurationRow, [
     configuration,
   ]),
-  logRow("log-compacted", log.META_KEYS.compacted, (key, row) => log.decodeNumbersRow(key, row, 3), log.numbersRow, [
+  logRow("log-compacted", log.META_KEYS.compacted, (key, row) => log.decodeNumbersRow(key, row, 3), log.encodeNumbersRow, [
     [1, 2, 3],
   ]),
   {
@@ -175,7 +175,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
       "log-identity",
       log.META_KEYS.identity,
       log.decodeIdentityRow,
-      (key, read) => log.identityRow(key, read.identity, read.format),
+      (key, read) => log.encodeIdentityRow(key, read.identity, read.format),
       [{ format: log.LOG_FORMAT, identity }],
     ),
     declares: [SyntaxError, RangeError, TypeError],
@@ -225,7 +225,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
     declares: [SyntaxError, RangeError, TypeError, UnsupportedVersionError],
     seeds: () => [
       encodeMembership({
-        founded: true,
+        isBootstrapped: true,
         clusterId: 5n,
         clusterVersion: 2,
         members: [

@@ -57,7 +57,7 @@ describe("the status of a gateway of the whole cluster", () => {
 
   it("is another member's if the leader does not answer", () => {
     const { nodes, status } = build();
-    nodes[1].tellsStatus = false;
+    nodes[1].respondsToStatus = false;
     expect(status(2000)).toMatchObject({ header: { member_id: expect.stringMatching(/^[13]$/) as string } });
   });
 
@@ -84,13 +84,13 @@ describe("the status of a gateway of the whole cluster", () => {
     const { nodes, status, advance } = build();
     for (const node of nodes) node.follows(undefined, 6);
     advance(10);
-    nodes[2].tellsStatus = false;
+    nodes[2].respondsToStatus = false;
     expect(status(290, 300)).toMatchObject({ header: { member_id: "1" }, errors: ["etcdserver: no leader"] });
   });
 
   it("is an error if no member answers", () => {
     const { nodes, status } = build();
-    for (const node of nodes) node.tellsStatus = false;
+    for (const node of nodes) node.respondsToStatus = false;
     expect(status(7000)).toMatchObject({ kind: "failed", failure: { code: "member-unreachable" } });
   });
 });

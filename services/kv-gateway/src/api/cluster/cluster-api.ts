@@ -8,9 +8,9 @@ import type { MemberDirectory } from "../../routing/member-directory";
 import { type NodeQueries, NODE_TIMEOUT_MS } from "../../routing/node-queries";
 import type { CallOutcome } from "../../call/routed-call";
 import { type ApiMethod, fail } from "../../call/api-method";
-import { isReadable, lacksLeader } from "../api-calls";
+import { checkDecodable, failIfNoLeader } from "../api-calls";
 
-export interface ClusterApiOptions extends MemberView {
+export interface ClusterApiOptions extends MemberListOptions {
   /** The longest a call may take, in milliseconds. */
   readonly requestTimeoutMs: number;
 }
@@ -27,8 +27,8 @@ export class ClusterApi {
 
   /** Returns the members: confirmed by a quorum with `linearizable`, otherwise as one node knows them. */
   readonly memberList: ApiMethod = (request, context, done) => {
-    if (!isReadable(etcdserverpb.MemberListRequest, request, done)) return undefined;
-    if (lacksLeader(context, this.tracker, done)) return undefined;
+    if (!checkDecodable(etcdserverpb.MemberListRequest, request, done)) return undefined;
+    if (failIfNoLeader(context, this.tracker, done)) return undefined;
     const { linearizable } = etcdserverpb.MemberListRequest.decode(request);
     const { requestTimeoutMs } = this.options;
     const { homeMember } = this.directory;
@@ -59,7 +59,7 @@ export class ClusterApi {
       });
     // The node first applies everything that was acknowledged, then returns its list.
     if (!search.linearizable) queryStatus();
-    else this.queries.confirm(member, timeoutMs, (confirmed) => (confirmed ? queryStatus() : tryNext()));
+    else this.queries.readBarrier(member, timeoutMs, (confirmed) => (confirmed ? queryStatus() : tryNext()));
   }
 
   #encodeMemberList(status: NodeStatus): Uint8Array {
@@ -80,7 +80,7 @@ function toResponseHeader({ clusterId, memberId, term }: NodeStatus): etcdserver
   return { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm: term };
 }
 
-export interface MemberView {
+export interface MemberListOptions {
   /** Client URLs of the home member if it has none itself. */
   readonly advertiseClientUrls: readonly string[];
 }
@@ -89,7 +89,7 @@ export interface MemberView {
 export function memberMessages(
   members: readonly NodeMember[],
   homeMember: MemberId | undefined,
-  options: MemberView,
+  options: MemberListOptions,
 ): etcdserverpb.Member.$Properties[] {
   return [...members]
     .sort((a, b) => (a.id < b.id ? -1 : 1))
@@ -99,7 +99,7 @@ export function memberMessages(
 function memberMessage(
   { id, name, peerUrls, clientUrls, role }: NodeMember,
   homeMember: MemberId | undefined,
-  { advertiseClientUrls }: MemberView,
+  { advertiseClientUrls }: MemberListOptions,
 ): etcdserverpb.Member.$Properties {
   return {
     ID: wireId(id),

@@ -16,9 +16,9 @@ import type { ApiCalls } from "../api-calls";
 import type { ResponseCallback, Abandonable, ApiMethod, CallContext } from "../../call/api-method";
 import { unknownOutcome } from "../../call/request-failure";
 import type { MemberDirectory } from "../../routing/member-directory";
-import { memberMessages, type MemberView } from "./cluster-api";
+import { memberMessages, type MemberListOptions } from "./cluster-api";
 
-export interface MembershipApiOptions extends MemberView {
+export interface MembershipApiOptions extends MemberListOptions {
   /** The most learners that a cluster may have. */
   readonly maxLearners: number;
   /** If false, members can be added and removed even if the cluster would lose quorum, as in etcd. A learner must always have caught up before it is promoted. */
@@ -47,7 +47,7 @@ export class MembershipApi {
 
   /** The new member's id is random. etcd derives it from the peer URLs and the time, which is as good as random. */
   readonly memberAdd: ApiMethod = (bytes, context, done) =>
-    this.calls.checked(context, done, () => {
+    this.calls.runChecked(context, done, () => {
       const { isLearner, peerURLs } = decodeMessage("MemberAddRequest", etcdserverpb.MemberAddRequest, bytes);
       const peerUrls = checkedPeerUrls(peerURLs);
       if (peerUrls === undefined) return "bad-member-urls";
@@ -66,7 +66,7 @@ export class MembershipApi {
     });
 
   readonly memberRemove: ApiMethod = (bytes, context, done) =>
-    this.calls.checked(context, done, () => {
+    this.calls.runChecked(context, done, () => {
       const { ID } = decodeMessage("MemberRemoveRequest", etcdserverpb.MemberRemoveRequest, bytes);
       return this.#change({ kind: "remove", id: toMemberId(ID) }, context, done, (response) =>
         etcdserverpb.MemberRemoveResponse.encode(response).finish(),
@@ -75,7 +75,7 @@ export class MembershipApi {
 
   /** The URLs aren't validated, as in etcd. */
   readonly memberUpdate: ApiMethod = (bytes, context, done) =>
-    this.calls.checked(context, done, () => {
+    this.calls.runChecked(context, done, () => {
       const { ID, peerURLs } = decodeMessage("MemberUpdateRequest", etcdserverpb.MemberUpdateRequest, bytes);
       return this.#change(
         { kind: "update", id: toMemberId(ID), peerUrls: [...peerURLs] },
@@ -86,7 +86,7 @@ export class MembershipApi {
     });
 
   readonly memberPromote: ApiMethod = (bytes, context, done) =>
-    this.calls.checked(context, done, () => {
+    this.calls.runChecked(context, done, () => {
       const { ID } = decodeMessage("MemberPromoteRequest", etcdserverpb.MemberPromoteRequest, bytes);
       return this.#change({ kind: "promote", id: toMemberId(ID) }, context, done, (response) =>
         etcdserverpb.MemberPromoteResponse.encode(response).finish(),
@@ -111,7 +111,7 @@ export class MembershipApi {
     context: CallContext,
     done: ResponseCallback,
   ): Abandonable | undefined {
-    return this.calls.checked(context, done, () => {
+    return this.calls.runChecked(context, done, () => {
       const { targetID } = decodeMessage("MoveLeaderRequest", etcdserverpb.MoveLeaderRequest, bytes);
       this.leaderRequests.send(
         { operation: { kind: "move-leader", to: toMemberId(targetID) }, skipHealthCheck: false },
@@ -138,7 +138,7 @@ export class MembershipApi {
       this.#requestLimits(context),
       (outcome) => {
         if (outcome.kind === "failed") return done(outcome);
-        const response = this.#toChangeResponse(outcome.bytes, outcome.by);
+        const response = this.#toChangeResponse(outcome.bytes, outcome.responder);
         // The change took effect, but the response can't be read.
         if (response === undefined) return done({ kind: "failed", failure: unknownOutcome("timeout") });
         done({ kind: "ok", bytes: encode(response) });

@@ -2,7 +2,7 @@ import type { Clock } from "@quorate/base";
 import { decodeMessage, quorate, tryDecode, wireId } from "@quorate/protocol";
 import { decodeSiteResult, type SiteChangeRequest, type NodeStatus } from "@quorate/wire";
 import type { ApiMethod } from "../../call/api-method";
-import { definite, unknownOutcome } from "../../call/request-failure";
+import { definiteFailure, unknownOutcome } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import type { MemberId } from "../../routing/leader-view";
 import { NODE_TIMEOUT_MS } from "../../routing/node-queries";
@@ -21,7 +21,7 @@ export class SiteApi {
   ) {}
 
   readonly switch: ApiMethod = (bytes, context, done) =>
-    this.calls.checked(context, done, () => {
+    this.calls.runChecked(context, done, () => {
       const deadline = this.clock.now() + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
       this.routing.leaderRequests.send(
         { operation: parseSiteRequest(bytes, false), skipHealthCheck: false },
@@ -31,11 +31,11 @@ export class SiteApi {
     });
 
   readonly failover: ApiMethod = (bytes, context, done) =>
-    this.calls.checked(context, done, () => {
+    this.calls.runChecked(context, done, () => {
       const siteRequest = parseSiteRequest(bytes, true);
       const noMemberFailure = {
         kind: "failed",
-        failure: definite(
+        failure: definiteFailure(
           "site-refused",
           "no member with whole data answers. Run `quorate recover` on the machine of a member that has its data",
         ),
@@ -81,7 +81,7 @@ function parseSiteRequest(bytes: Uint8Array, isFailover: boolean): SiteChangeReq
 function toSiteOutcome(bytes: Uint8Array): CallOutcome {
   const result = tryDecode(decodeSiteResult, bytes);
   if (result === undefined) return TIMED_OUT;
-  if ("refusal" in result) return { kind: "failed", failure: definite("site-refused", result.refusal) };
+  if ("refusal" in result) return { kind: "failed", failure: definiteFailure("site-refused", result.refusal) };
   const { voters, notes, clusterId } = result;
   return {
     kind: "ok",

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, decodeUtf8, type Clock } from "@quorate/base";
 import { decodeMessage, quorate } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
-import { definite } from "../../call/request-failure";
+import { definiteFailure } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import type { LeaderRequests } from "../../routing/leader-requests";
 import type { ApiCalls } from "../api-calls";
@@ -20,7 +20,7 @@ export class WitnessApi {
   ) {}
 
   readonly set: ApiMethod = (bytes, context, done) =>
-    this.calls.checked(context, done, () => {
+    this.calls.runChecked(context, done, () => {
       const { address } = decodeMessage("SetWitnessRequest", SetWitnessRequest, bytes);
       // To the leader, an empty address means a removal.
       if (address === "") return done(refused("the address of the witness is missing"));
@@ -28,7 +28,7 @@ export class WitnessApi {
     });
 
   readonly remove: ApiMethod = (_bytes, context, done) =>
-    this.calls.checked(context, done, () => this.#sendToLeader("", context.timeoutMs, done));
+    this.calls.runChecked(context, done, () => this.#sendToLeader("", context.timeoutMs, done));
 
   #sendToLeader(address: string, timeoutMs: number, done: (outcome: CallOutcome) => void): void {
     const deadline = this.clock.now() + Math.min(timeoutMs, WITNESS_CHANGE_TIMEOUT_MS);
@@ -46,5 +46,5 @@ export class WitnessApi {
 }
 
 function refused(reason: string): CallOutcome {
-  return { kind: "failed", failure: definite("witness-refused", reason) };
+  return { kind: "failed", failure: definiteFailure("witness-refused", reason) };
 }

@@ -22,20 +22,20 @@ import {
   type StatusWithTimeline,
 } from "@quorate/wire";
 import type { AuthView } from "../../middleware/auth/auth-view";
-import type { Login } from "../../middleware/auth/login";
+import type { Authenticator } from "../../middleware/auth/login";
 import type { ApiMethod } from "../../call/api-method";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
 import type { NodeQueries } from "../../routing/node-queries";
 import type { CallOutcome } from "../../call/routed-call";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
-import { isReadable } from "../api-calls";
+import { checkDecodable } from "../api-calls";
 import { mostUpToDateStatus, buildOverview } from "./overview";
 import { withAge } from "./queue-sampler";
 import type { QuotaSampler } from "./quota-sampler";
 import { mergeEvents, mergeRevisionTimes } from "./timeline";
-import { LastSeenServices, shownBrokerName } from "./last-seen-services";
+import { LastSeenServices, brokerDisplayName } from "./last-seen-services";
 import { summarizeLineage } from "./lineage-facts";
 import { UsageGrowth } from "./usage-growth";
 
@@ -47,9 +47,9 @@ export interface InspectionApiDependencies {
   readonly directory: MemberDirectory;
   readonly maintenance: Pick<MaintenanceApi, "sendQuery">;
   readonly users: Pick<AuthView, "access">;
-  readonly quotas: Pick<QuotaSampler, "fullest">;
+  readonly quotas: Pick<QuotaSampler, "mostUtilized">;
   readonly probeWatches: (done: (fault: string | undefined) => void) => void;
-  readonly login: Pick<Login, "identify">;
+  readonly login: Pick<Authenticator, "identify">;
   readonly clock: Clock;
   readonly wallClock: () => number;
 }
@@ -83,7 +83,7 @@ export class InspectionApi {
 
   /** Returns the cluster overview. It works without a quorum, when it is needed most. The last known users and roles apply then. */
   readonly overview: ApiMethod = (request, { caller }, done) => {
-    if (!isReadable(OverviewRequest, request, done)) return undefined;
+    if (!checkDecodable(OverviewRequest, request, done)) return undefined;
     const { access } = this.dependencies.users;
     const isRoot = access !== undefined && access.checkRoot(caller) === undefined;
     this.#pendingOverview ??= this.#collectOverview().finally(() => (this.#pendingOverview = undefined));
@@ -96,7 +96,7 @@ export class InspectionApi {
 
   /** Returns the cluster's events. Like the overview, it works without a quorum, and hides details from users without the role root. */
   readonly events: ApiMethod = (request, { caller }, done) => {
-    if (!isReadable(EventsRequest, request, done)) return undefined;
+    if (!checkDecodable(EventsRequest, request, done)) return undefined;
     const { users, wallClock } = this.dependencies;
     const isRoot = users.access !== undefined && users.access.checkRoot(caller) === undefined;
     this.#respondFromTimelines({ since: decodeEventsRequest(request) }, done, (statuses) => ({
@@ -107,12 +107,12 @@ export class InspectionApi {
   };
 
   readonly revisionTimes: ApiMethod = (request, _context, done) => {
-    if (!isReadable(RevisionTimesRequest, request, done)) return undefined;
+    if (!checkDecodable(RevisionTimesRequest, request, done)) return undefined;
     const revisions = decodeRevisionTimesRequest(request);
     if (revisions.length > TIMED_REVISIONS_MAX)
       done(
         toJsonOutcome(
-          definite("too-many-revisions", `quorate: ask for ${TIMED_REVISIONS_MAX} revisions at most`),
+          definiteFailure("too-many-revisions", `quorate: ask for ${TIMED_REVISIONS_MAX} revisions at most`),
         ),
       );
     else this.#respondFromTimelines({ revisions }, done, (statuses) => ({ times: mergeRevisionTimes(statuses) }));
@@ -121,14 +121,14 @@ export class InspectionApi {
 
   /** Returns the space usage of a prefix. The caller needs the permission to read every key of the prefix. */
   readonly usage: ApiMethod = (bytes, context, done) => {
-    if (!isReadable(UsageRequest, bytes, done)) return undefined;
+    if (!checkDecodable(UsageRequest, bytes, done)) return undefined;
     const request = decodeUsageRequest(bytes);
     const { prefix } = request;
     const range = { key: prefix.length === 0 ? ZERO_KEY : prefix, rangeEnd: afterPrefix(prefix) ?? ZERO_KEY };
     this.dependencies.login.identify(context, "current", (loggedIn) => {
       if ("code" in loggedIn) return done(toJsonOutcome(loggedIn));
       const refusal = loggedIn.access.checkRead(loggedIn.caller, range);
-      if (refusal !== undefined) return done(toJsonOutcome(definite(refusal.code)));
+      if (refusal !== undefined) return done(toJsonOutcome(definiteFailure(refusal.code)));
       this.measure(request, context.timeoutMs, (result) => done(toJsonOutcome(result)));
     });
     return undefined;
@@ -179,7 +179,7 @@ export class InspectionApi {
   ): void {
     void this.#queryTimelines(query)
       // An empty timeline would say that nothing has happened.
-      .then((statuses) => (statuses.length === 0 ? definite("timeout") : report(statuses)))
+      .then((statuses) => (statuses.length === 0 ? definiteFailure("timeout") : report(statuses)))
       .catch(unreadableResponseFailure)
       .then((result) => done(toJsonOutcome(result)));
   }
@@ -209,8 +209,8 @@ export class InspectionApi {
     const isWithoutBroker = transport.status !== "connected" || undefined;
     this.#broker = transport.broker?.() ?? this.#broker;
     const lostBroker = isWithoutBroker &&
-      this.#broker && { ...this.#broker, name: shownBrokerName(this.#broker.name) };
-    const details = { ...overview.details, quotas: quotas.fullest, queues, services, activity, lostBroker };
+      this.#broker && { ...this.#broker, name: brokerDisplayName(this.#broker.name) };
+    const details = { ...overview.details, quotas: quotas.mostUtilized, queues, services, activity, lostBroker };
     const lineage = summarizeLineage(this.dependencies.lineage());
     return {
       ...overview,
@@ -236,5 +236,5 @@ function toJsonOutcome(result: Overview | Usage | Timeline | RevisionTimes | Req
 }
 
 function unreadableResponseFailure(error: unknown): RequestFailure {
-  return definite("internal", `cannot read a member's answer: ${messageOf(error)}`);
+  return definiteFailure("internal", `cannot read a member's answer: ${messageOf(error)}`);
 }

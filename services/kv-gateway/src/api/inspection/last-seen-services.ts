@@ -1,5 +1,5 @@
 import {
-  KEPT_SECONDS,
+  ACTIVITY_HISTORY_SECONDS,
   mergeActivity,
   numberText,
   countWatchers,
@@ -70,7 +70,7 @@ export class LastSeenServices {
       ),
     );
     const ended = [...this.#reports]
-      .filter(([id, { at }]) => !reports.has(id) && time - at <= 1000 * KEPT_SECONDS)
+      .filter(([id, { at }]) => !reports.has(id) && time - at <= 1000 * ACTIVITY_HISTORY_SECONDS)
       .slice(0, ENDED_REPORTS_MAX);
     this.#reports = new Map([...reports, ...ended]);
     const aged = ended.map(([, { activity, at }]) => ({
@@ -122,7 +122,7 @@ export class LastSeenServices {
 }
 
 /** Returns a broker's display name. The broker of a member has the member's name plus a suffix, which is removed. */
-export function shownBrokerName(name: string): string {
+export function brokerDisplayName(name: string): string {
   return name.replace(/-private$/, "");
 }
 
@@ -195,7 +195,7 @@ function listReportedServices(reports: readonly StatusReportWithAge[], running: 
       const work = `used by ${formatCount(users, "service")}`;
       const service = {
         kind: "broker",
-        name: shownBrokerName(name),
+        name: brokerDisplayName(name),
         address,
         version,
         work,

@@ -1,4 +1,4 @@
-import { mostWatching, type NamedWatchers, type StatusReports } from "@quorate/inspection";
+import { topWatchers, type NamedWatchers, type StatusReports } from "@quorate/inspection";
 import type { StatusReportWithAge } from "@quorate/wire";
 
 /** Caches parsed status reports. One overview reads a report several times, and that of a busy gateway is large. */
@@ -27,7 +27,7 @@ const FANOUT_REPORT_SECONDS_MAX = 3;
 /** Adds up the watchers of NATS clients in the status reports of the fan-outs. */
 export function countNatsWatchers(reports: readonly StatusReportWithAge[]): NamedWatchers[] {
   const current = parseNewestReports("fanout", reports).filter(({ ageSeconds }) => ageSeconds <= FANOUT_REPORT_SECONDS_MAX);
-  return mostWatching(current.flatMap(({ natsWatchers }) => natsWatchers));
+  return topWatchers(current.flatMap(({ natsWatchers }) => natsWatchers));
 }
 
 function parseReport(report: StatusReportWithAge): unknown {

@@ -1,4 +1,4 @@
-import { onBeat, type Clock, type Timer } from "@quorate/base";
+import { setAlignedTimer, type Clock, type Timer } from "@quorate/base";
 import type { CountedQueue, QueueFacts, RevisionTime } from "@quorate/inspection";
 
 const INTERVAL_MS = 5000;
@@ -22,7 +22,7 @@ export class QueueSampler {
 
   readonly #scheduleNext = (): void => {
     if (this.#isClosed) return;
-    this.#timer = onBeat(
+    this.#timer = setAlignedTimer(
       this.clock,
       INTERVAL_MS,
       () => void this.api.countQueues().then(this.#scheduleNext, this.#scheduleNext),

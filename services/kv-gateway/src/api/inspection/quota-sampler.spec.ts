@@ -24,13 +24,13 @@ describe("QuotaSampler", () => {
     };
     const sampler = new QuotaSampler(
       list,
-      { changes: 0, watchers: { isOn: false } } as unknown as QuotaGuard,
+      { changeCount: 0, watchers: { isActive: false } } as unknown as QuotaGuard,
       clock,
     );
     sampler.start();
     clock.advance(20_000);
-    expect([sampler.fullest.length, pages, [...sampler.fullestParts]]).toEqual([100, 20, [["keys", 0.9999]]]);
-    expect(sampler.fullest[0]).toEqual({
+    expect([sampler.mostUtilized.length, pages, [...sampler.peakUtilization]]).toEqual([100, 20, [["keys", 0.9999]]]);
+    expect(sampler.mostUtilized[0]).toEqual({
       kind: "prefix",
       name: "9999/",
       resource: "keys",

@@ -1,8 +1,8 @@
 import { SYSTEM } from "@quorate/auth";
-import { copyBytes, EMPTY_BYTES, pushAll, type Clock, type Timer, onBeat } from "@quorate/base";
-import { fullestFirst, toQuotaGauges, keyText, type QuotaGauge } from "@quorate/inspection";
+import { copyBytes, EMPTY_BYTES, pushAll, type Clock, type Timer, setAlignedTimer } from "@quorate/base";
+import { sortByUtilization, toQuotaGauges, keyText, type QuotaGauge } from "@quorate/inspection";
 import { decodeMessage, quorate, saturatingNumber, tryDecode } from "@quorate/protocol";
-import { contained } from "@quorate/telemetry";
+import { guardTelemetry } from "@quorate/telemetry";
 import { quotaDefinitionFromWire } from "@quorate/wire";
 import type { ApiMethod } from "../../call/api-method";
 import type { QuotaGuard } from "../../middleware/limits/quota-guard";
@@ -19,9 +19,9 @@ const SAMPLER_CONTEXT = { timeoutMs: Infinity, requireLeader: false, caller: SYS
 /** Reads the usage of all quotas periodically, for overviews and metrics. */
 export class QuotaSampler {
   /** The limits with the highest utilization in the last sample. */
-  fullest: readonly QuotaGauge[] = [];
+  mostUtilized: readonly QuotaGauge[] = [];
   /** The highest utilization, as a fraction, for each kind of limit. */
-  fullestParts: ReadonlyMap<string, number> = new Map();
+  peakUtilization: ReadonlyMap<string, number> = new Map();
   #idlePauses = 0;
   #changes = 0;
   #timer: Timer | undefined;
@@ -30,7 +30,7 @@ export class QuotaSampler {
   /** @param list The method that serves QuotaList. */
   constructor(
     private readonly list: ApiMethod,
-    private readonly guard: Pick<QuotaGuard, "rates" | "watchers" | "changes">,
+    private readonly guard: Pick<QuotaGuard, "rates" | "watchers" | "changeCount">,
     private readonly clock: Clock,
   ) {}
 
@@ -44,11 +44,11 @@ export class QuotaSampler {
   }
 
   #pause(pages: number): void {
-    this.#timer = onBeat(this.clock, PAGE_PAUSE_MS, () => {
+    this.#timer = setAlignedTimer(this.clock, PAGE_PAUSE_MS, () => {
       if (pages > 1) return this.#pause(pages - 1);
       this.#idlePauses -= 1;
-      if (this.#idlePauses > 0 && this.#changes === this.guard.changes) return this.#pause(1);
-      this.#changes = this.guard.changes;
+      if (this.#idlePauses > 0 && this.#changes === this.guard.changeCount) return this.#pause(1);
+      this.#changes = this.guard.changeCount;
       this.#read(EMPTY_BYTES, [], 1);
     });
   }
@@ -60,11 +60,11 @@ export class QuotaSampler {
       if (this.#isClosed) return;
       const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
       if (page === undefined) return this.#pause(pages);
-      pushAll(gauges, contained("metrics", () => this.#toGauges(page.quotas)) ?? []);
+      pushAll(gauges, guardTelemetry("metrics", () => this.#toGauges(page.quotas)) ?? []);
       if (page.next.length > 0) return this.#read(copyBytes(page.next), gauges, pages + 1);
-      const sorted = fullestFirst(gauges);
-      this.fullest = sorted.slice(0, NAMES_MAX);
-      this.fullestParts = new Map(
+      const sorted = sortByUtilization(gauges);
+      this.mostUtilized = sorted.slice(0, NAMES_MAX);
+      this.peakUtilization = new Map(
         sorted.toReversed().map(({ resource, used, limit }) => [resource, used / limit]),
       );
       if (gauges.length === 0) this.#idlePauses = IDLE_PAUSES;
@@ -74,7 +74,7 @@ export class QuotaSampler {
 
   #toGauges(quotas: readonly quorate.api.v1.Quota.$Properties[]): QuotaGauge[] {
     const { rates, watchers } = this.guard;
-    const watchersByUser = watchers.isOn ? watchers.used() : undefined;
+    const watchersByUser = watchers.isActive ? watchers.used() : undefined;
     return quotas.flatMap(({ use, ...definition }) => {
       const quota = quotaDefinitionFromWire(definition);
       const { prefix, user, limits } = quota;

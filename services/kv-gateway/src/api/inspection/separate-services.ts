@@ -1,6 +1,6 @@
 // No list says which gateways, fan-outs and agents a cluster should have. So the members remember each process that has reported its presence, and this file decides which of the unresponsive ones an operator should still be warned about. All times are ages, so no clocks are compared.
 import {
-  PRESENCE_MS,
+  PRESENCE_INTERVAL_MS,
   type BackupRecency,
   type StatusReports,
   type OwnedCredential,
@@ -11,7 +11,7 @@ import { parseNewestReports, newestReports } from "./note-contents";
 
 export type Presence = StatusReports["presence"] & { readonly ageMs: number; readonly ageSeconds: number };
 
-const UNRESPONSIVE_AFTER_MS = 3.5 * PRESENCE_MS;
+const UNRESPONSIVE_AFTER_MS = 3.5 * PRESENCE_INTERVAL_MS;
 /** How long a dead process is still reported after one with another name has started. The new one may be its replacement, as in a Deployment, or an addition. */
 const REPLACED_MS = 10 * 60_000;
 /** Unrelated processes share these names. */

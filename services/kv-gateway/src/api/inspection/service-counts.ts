@@ -1,10 +1,10 @@
 // Counts the services on which the cluster's fault tolerance rests. The list of services waits for 5 to 13 seconds before it calls one unresponsive, because a false alarm is costly. Here a false promise is the costly error, so a service stops counting as soon as one report is overdue.
-import { DEVELOPMENT_BROKER, PRESENCE_MS, type ProcessFacts, type ServiceCounts } from "@quorate/inspection";
+import { DEVELOPMENT_BROKER, PRESENCE_INTERVAL_MS, type ProcessFacts, type ServiceCounts } from "@quorate/inspection";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import { parseNewestReports, newestReports } from "./note-contents";
 import { isSameProcess, type SeparateServices } from "./separate-services";
 
-const OVERDUE_MS = 1.5 * PRESENCE_MS;
+const OVERDUE_MS = 1.5 * PRESENCE_INTERVAL_MS;
 
 /** Counts the services that the members' status reports prove to be alive. */
 export function countServices({ running, all, currentReports }: SeparateServices): ServiceCounts {

@@ -1,4 +1,4 @@
-import { JoinedBytes, lendMemory, returnMemory } from "@quorate/base";
+import { JoinedBytes, recycleOnRelease, releaseBuffer } from "@quorate/base";
 
 /** Collects the slices of a large range response until the last one has arrived. */
 export interface ResponseCollector {
@@ -19,7 +19,7 @@ export class ChunkedCollector implements ResponseCollector {
   }
 
   drop(): void {
-    for (const chunk of this.#chunks.splice(0)) returnMemory(chunk);
+    for (const chunk of this.#chunks.splice(0)) releaseBuffer(chunk);
   }
 
   finish(head: Uint8Array, tail: Uint8Array): ReturnType<ResponseCollector["finish"]> {
@@ -40,7 +40,7 @@ export class ContiguousCollector implements ResponseCollector {
     const start = this.#buffer.byteLength;
     this.#buffer.resize(start + kvs.length);
     new Uint8Array(this.#buffer, start, kvs.length).set(kvs);
-    returnMemory(kvs);
+    releaseBuffer(kvs);
   }
 
   drop(): void {
@@ -54,7 +54,7 @@ export class ContiguousCollector implements ResponseCollector {
     const bytes = new Uint8Array(this.#buffer, 0, this.#buffer.byteLength);
     // The buffer is freed as soon as it is sent. The next response gets its share of the budget at once, and the garbage collector may come
     // much later.
-    lendMemory(bytes, (memory) => memory.resize(0));
+    recycleOnRelease(bytes, (memory) => memory.resize(0));
     return { bytes };
   }
 }

@@ -20,7 +20,7 @@ interface Write {
 /** A gateway whose leader tells every change at once, and compacts nothing. */
 class Bench {
   readonly time = new VirtualTime();
-  room = {
+  storeSpace = {
     revision: 0,
     quotaBytes: QUOTA_BYTES,
     freeBytes: QUOTA_BYTES,
@@ -30,11 +30,11 @@ class Bench {
     since: 0,
   };
   readonly newest = { revision: 0 };
-  readonly guard = new HistoryGuard({ tracker: this, newest: this.newest }, this.time, () => undefined);
+  readonly guard = new HistoryGuard({ tracker: this, newestSeen: this.newest }, this.time, () => undefined);
   isLive = false;
 
   get freePart(): number {
-    return this.room.freeBytes / QUOTA_BYTES;
+    return this.storeSpace.freeBytes / QUOTA_BYTES;
   }
 
   send({
@@ -58,16 +58,16 @@ class Bench {
   write(write: Write): RequestFailure | undefined {
     const [call, refusal] = this.send(write);
     if (refusal !== undefined) return refusal;
-    this.room.revision = this.newest.revision += 1;
+    this.storeSpace.revision = this.newest.revision += 1;
     this.guard.ended(call, OK);
-    this.room.freeBytes -= call.pendingBytes;
-    if (!this.isLive) this.room.historyBytes += call.pendingBytes;
+    this.storeSpace.freeBytes -= call.pendingBytes;
+    if (!this.isLive) this.storeSpace.historyBytes += call.pendingBytes;
     return undefined;
   }
 
   /** @returns The first refusal; `undefined` if the store got full without one. */
   flood(writeAt: (count: number) => Write): RequestFailure | undefined {
-    for (let count = 0; this.room.freeBytes > 0; count += 1) {
+    for (let count = 0; this.storeSpace.freeBytes > 0; count += 1) {
       const refusal = this.write(writeAt(count));
       if (refusal !== undefined) return refusal;
     }
@@ -87,8 +87,8 @@ describe("HistoryGuard", () => {
     expect(bench.freePart).toBeCloseTo(0.15, 1);
     expect(bench.write({ port: 2 })).toBeUndefined();
     expect(bench.write({ key: "/leases/node" })).toBeUndefined();
-    bench.room.freeBytes += 0.1 * QUOTA_BYTES;
-    bench.room.historyBytes -= 0.1 * QUOTA_BYTES;
+    bench.storeSpace.freeBytes += 0.1 * QUOTA_BYTES;
+    bench.storeSpace.historyBytes -= 0.1 * QUOTA_BYTES;
     expect(bench.write({})).toBeUndefined();
   });
 
@@ -98,13 +98,13 @@ describe("HistoryGuard", () => {
     while (refusal === undefined && bench.freePart > 0) {
       const sent = bench.send({ bytes: SMALL });
       refusal = sent[1];
-      bench.room.revision = bench.newest.revision += 1;
+      bench.storeSpace.revision = bench.newest.revision += 1;
       bench.guard.ended(sent[0], undefined);
       bench.guard.valuesRewritten(
         Object.assign(sent[0], { rewrittenBytes: LARGE.length, address: "127.0.0.1:1" }),
       );
-      bench.room.freeBytes -= LARGE.length;
-      bench.room.historyBytes += LARGE.length;
+      bench.storeSpace.freeBytes -= LARGE.length;
+      bench.storeSpace.historyBytes += LARGE.length;
     }
     expect(refusal?.detail).toContain("this client writes too much under /reports/");
     expect(bench.freePart).toBeCloseTo(0.15, 1);
@@ -138,8 +138,8 @@ describe("HistoryGuard", () => {
 
   it("doesn't blame a client whose write is refused only for its size", () => {
     const bench = new Bench();
-    bench.room.freeBytes = 0.05 * QUOTA_BYTES;
-    bench.room.historyBytes = 0.95 * QUOTA_BYTES;
+    bench.storeSpace.freeBytes = 0.05 * QUOTA_BYTES;
+    bench.storeSpace.historyBytes = 0.95 * QUOTA_BYTES;
     expect(toClientStatus(bench.write({})!).message).toBe(
       "quorate: the store is nearly full of history, and takes only smaller writes: history younger than 5 minutes is not compacted. Try again in 5 minutes",
     );
@@ -154,7 +154,7 @@ describe("HistoryGuard", () => {
   });
 
   it.each<[string, (bench: Bench) => void]>([
-    ["the leader has told their revision", (bench) => void (bench.room.revision = 7)],
+    ["the leader has told their revision", (bench) => void (bench.storeSpace.revision = 7)],
     ["a second has passed", (bench) => bench.time.advance(1000)],
   ])("counts answered writes until %s", (_when, goOn) => {
     const bench = new Bench();
@@ -168,8 +168,8 @@ describe("HistoryGuard", () => {
   it.each([0.08, 0.01])("takes small writes if other gateways have left only %d of the quota", (part) => {
     const bench = new Bench();
     for (let count = 0; count < 100; count += 1) bench.send({});
-    bench.room.freeBytes = part * QUOTA_BYTES;
-    bench.room.historyBytes = (1 - part) * QUOTA_BYTES;
+    bench.storeSpace.freeBytes = part * QUOTA_BYTES;
+    bench.storeSpace.historyBytes = (1 - part) * QUOTA_BYTES;
     expect(bench.write({})).toBeDefined();
     expect(bench.write({ port: 2, bytes: SMALL })).toBeUndefined();
   });

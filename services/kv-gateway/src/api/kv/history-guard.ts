@@ -24,20 +24,20 @@
 import { Deque, type Clock } from "@quorate/base";
 import { durationText } from "@quorate/inspection";
 import { hasQuotaMarginFlag, isUser, flowOfSender, type FlowKey } from "@quorate/protocol";
-import { isHistoryToBlame, reservedStoreBytes } from "@quorate/wire";
+import { wouldCompactionHelp, reservedStoreBytes } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome, RoutedCall } from "../../call/routed-call";
 import { flowOfCall } from "../../call/shares";
 import type { LimitListener } from "../../middleware/limits/limit-counters";
 import { NO_NAME, PrefixNames } from "../../middleware/metrics/prefix-names";
-import type { KnownRoom, LeaderTracker } from "../../routing/leader-tracker";
-import { RecentWrites, type Written } from "./recent-writes";
+import type { ReportedSpace, LeaderTracker } from "../../routing/leader-tracker";
+import { RecentWrites, type WriteTotals } from "./recent-writes";
 
 /** The size limit for a write when the free space has just shrunk to the reserve. It falls steeply as the reserve is used up. */
 const RESERVE_WRITE_BYTES = 2 * 1024 * 1024;
 /** The size limit for a write never falls below `bytes`, or below the fraction `fractionMax` of the free space if that is less. */
-const WRITE_LIMIT_FLOOR = { bytes: 1024, partMax: 1 / 256 };
+const WRITE_LIMIT_FLOOR = { bytes: 1024, fractionMax: 1 / 256 };
 /** With less than this fraction of the reserve left, the first stage of refusals was not enough, and the second begins. */
 const SECOND_STAGE_FRACTION = 0.8;
 /** The shortest period for which a client's writes are remembered. A shorter one would forget a client between two of its bursts. */
@@ -69,8 +69,8 @@ export class HistoryGuard {
 
   constructor(
     private readonly routing: {
-      readonly tracker: Pick<LeaderTracker, "room">;
-      readonly newest: { readonly revision: number };
+      readonly tracker: Pick<LeaderTracker, "storeSpace">;
+      readonly newestSeen: { readonly revision: number };
     },
     private readonly clock: Clock,
     private readonly limitReached: LimitListener,
@@ -78,12 +78,12 @@ export class HistoryGuard {
 
   /** True if a few batches of writes with `ignore_value` could fill the store. */
   get isNearlyFull(): boolean {
-    return (this.routing.tracker.room?.freeBytes ?? Infinity) < NEARLY_FULL_BYTES;
+    return (this.routing.tracker.storeSpace?.freeBytes ?? Infinity) < NEARLY_FULL_BYTES;
   }
 
   /** Checks a write that may add data, and returns the failure if it is refused. {@link ended} must be called afterwards. */
   checkWrite(call: RoutedCall, context: CallContext): RequestFailure | undefined {
-    const { room: space } = this.routing.tracker;
+    const { storeSpace: space } = this.routing.tracker;
     if (space === undefined) return undefined;
     // The store is full already. The leader decides how far the workers of a queue may go beyond the quota.
     if (space.freeBytes === 0 && hasQuotaMarginFlag(call.bytes)) return undefined;
@@ -99,10 +99,10 @@ export class HistoryGuard {
       const [client, host] = writerNames(flowOfCall(context));
       const prefix = this.#prefixes.nameOf(call.key);
       const periodMs = Math.max(RECENT_MS_MIN, space.keptMs);
-      this.#recentByClient.age(call.startedAt, periodMs);
-      this.#recentByHost.age(call.startedAt, periodMs);
+      this.#recentByClient.rotateIfDue(call.startedAt, periodMs);
+      this.#recentByHost.rotateIfDue(call.startedAt, periodMs);
       const reserveFraction = remainingBytes / reserveBytes;
-      if (reserveFraction < 1 && isHistoryToBlame(historyBytes, space.quotaBytes)) {
+      if (reserveFraction < 1 && wouldCompactionHelp(historyBytes, space.quotaBytes)) {
         const isOffender =
           isLargeWriter(this.#recentByClient.totalsFor(client, prefix), bytes, remainingBytes, reserveFraction) ||
           (host !== undefined &&
@@ -119,19 +119,19 @@ export class HistoryGuard {
 
   ended({ pendingBytes: bytes }: RoutedCall, outcome: CallOutcome | undefined): void {
     if (bytes === 0) return;
-    const { tracker, newest: newestSeen } = this.routing;
-    if (outcome?.kind === "ok" && bytes > UNREPORTED_FRACTION_MIN * (tracker.room?.freeBytes ?? Infinity))
+    const { tracker, newestSeen } = this.routing;
+    if (outcome?.kind === "ok" && bytes > UNREPORTED_FRACTION_MIN * (tracker.storeSpace?.freeBytes ?? Infinity))
       this.#unreportedWrites.push({ bytes, revision: newestSeen.revision, completedAt: this.clock.now() });
     else this.#pendingBytes -= bytes;
   }
 
   /** Counts the values that a write has stored beyond those of its request. */
   valuesRewritten(call: RoutedCall): void {
-    const { room: space } = this.routing.tracker;
+    const { storeSpace: space } = this.routing.tracker;
     if (space === undefined) return;
     const { rewrittenBytes: bytes } = call;
     this.#pendingBytes += bytes;
-    this.#unreportedWrites.push({ bytes, revision: this.routing.newest.revision, completedAt: this.clock.now() });
+    this.#unreportedWrites.push({ bytes, revision: this.routing.newestSeen.revision, completedAt: this.clock.now() });
     if (space.historyBytes + this.#pendingBytes <= space.freeBytes - this.#pendingBytes) return;
     const [client, host] = writerNames(flowOfSender(call));
     const prefix = this.#prefixes.nameOf(call.key);
@@ -139,7 +139,7 @@ export class HistoryGuard {
     if (host !== undefined) this.#recentByHost.add(host, prefix, bytes);
   }
 
-  #forgetReportedWrites({ revision }: KnownRoom, now: number): void {
+  #forgetReportedWrites({ revision }: ReportedSpace, now: number): void {
     for (
       let write = this.#unreportedWrites.peek();
       write !== undefined;
@@ -151,7 +151,7 @@ export class HistoryGuard {
     }
   }
 
-  #refusal({ keptMs, waitMs, since }: KnownRoom, prefix: string, isOffender: boolean): RequestFailure {
+  #refusal({ keptMs, waitMs, since }: ReportedSpace, prefix: string, isOffender: boolean): RequestFailure {
     this.limitReached("history");
     const retryMs = Math.ceil(Math.max(RETRY_MS_MIN, since + waitMs - this.clock.now()));
     const where = prefix === NO_NAME ? "" : ` under ${prefix}`;
@@ -160,7 +160,7 @@ export class HistoryGuard {
       ? `this client writes too much${where}: ${retentionText}, and would fill the store`
       : `the store is nearly full of history, and takes only smaller writes: ${retentionText}`;
     const text = `quorate: ${reason}. Try again in ${durationText(Math.ceil(retryMs / 1000))}`;
-    return { ...definite("too-much-history", text), retryMs };
+    return { ...definiteFailure("too-much-history", text), retryMs };
   }
 }
 
@@ -177,7 +177,7 @@ function writerNames([userOrHost, connection]: FlowKey): readonly [client: strin
  *
  * @param reserveFraction The fraction of the reserve that would be left.
  */
-function isLargeWriter(written: Written, bytes: number, remainingBytes: number, reserveFraction: number): boolean {
+function isLargeWriter(written: WriteTotals, bytes: number, remainingBytes: number, reserveFraction: number): boolean {
   if (written.prefixBytes + bytes > remainingBytes) return true;
   // A client may spread its writes over many prefixes, so that none stands out. Its total counts then, but it is refused only under the
   // prefixes that get at least half of its average.
@@ -186,14 +186,14 @@ function isLargeWriter(written: Written, bytes: number, remainingBytes: number, 
 }
 
 /** A host may spread a flood over many connections. Writes that are much smaller than the flood's are taken to be another program's. */
-function isPartOfFlood(hostWrites: Written, bytes: number, remainingBytes: number, reserveFraction: number): boolean {
+function isPartOfFlood(hostWrites: WriteTotals, bytes: number, remainingBytes: number, reserveFraction: number): boolean {
   const { prefixBytes, prefixWrites } = hostWrites;
   return reserveFraction < SECOND_STAGE_FRACTION && prefixBytes > remainingBytes && 2 * bytes * prefixWrites >= prefixBytes;
 }
 
 /** Whether a write exceeds the size limit for all clients. This limit protects the reserve when no single offender is found. */
 function isTooLarge(bytes: number, remainingBytes: number, reserveFraction: number): boolean {
-  return bytes > Math.max(RESERVE_WRITE_BYTES * reserveFraction ** 6, Math.min(WRITE_LIMIT_FLOOR.bytes, WRITE_LIMIT_FLOOR.partMax * remainingBytes));
+  return bytes > Math.max(RESERVE_WRITE_BYTES * reserveFraction ** 6, Math.min(WRITE_LIMIT_FLOOR.bytes, WRITE_LIMIT_FLOOR.fractionMax * remainingBytes));
 }
 
 /** Estimates the space that a write takes in the store. A small value is stored twice until its event is compacted. */

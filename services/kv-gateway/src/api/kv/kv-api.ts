@@ -32,7 +32,7 @@ import { unknownOutcome, type FailureCode, type RequestFailure } from "../../cal
 import { countRangeCompares, countIgnoreValuePuts } from "./hidden-work";
 import type { HistoryGuard } from "./history-guard";
 import type { SliceOptions, SliceReader } from "./range-slices";
-import { touchesMany } from "../../routing/call-costs";
+import { touchesManyKeys } from "../../routing/call-costs";
 import { UnaryRange } from "./unary-range";
 
 /** The cost that is assumed for an operation whose work can't be derived from the size of its request, such as a put with `ignore_value`. One batch takes at most 16 of them. */
@@ -55,7 +55,7 @@ export interface KvReaders extends ReaderPair {
   /** Used for reads that may lag, so that they share no batch with those that wait for a member to catch up. */
   readonly lagging: ReaderPair;
   /** Used for the ranges with which the workers of a queue poll for jobs. These need no read index, because their results are only hints. */
-  readonly offers: ActorRef<ReadCall>;
+  readonly jobPolls: ActorRef<ReadCall>;
 }
 
 export interface KvApiDependencies {
@@ -67,7 +67,7 @@ export interface KvApiDependencies {
   readonly readers: KvReaders;
   readonly maintenance: Pick<MaintenanceApi, "whenCompacted">;
   readonly clock: Clock;
-  readonly rates?: Pick<RateQuotas, "isOn" | "limits" | "admitWrite">;
+  readonly rates?: Pick<RateQuotas, "isOn" | "appliesTo" | "admitWrite">;
 }
 
 /**
@@ -81,7 +81,7 @@ export class KvApi implements SliceReader {
   ) {}
 
   readonly range: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const request = decodeRangeRequest(bytes);
       const error = validateRange(request)?.code;
       if (error !== undefined) return error;
@@ -92,20 +92,20 @@ export class KvApi implements SliceReader {
     });
 
   readonly put: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const request = decodePutRequest(bytes);
       return validatePut(request)?.code ?? this.#write("put", request, bytes, context, done);
     });
 
   readonly deleteRange: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const request = decodeDeleteRangeRequest(bytes);
       const error = validateDeleteRange(request)?.code;
       return error ?? this.#write("delete-range", request, bytes, context, done);
     });
 
   readonly txn: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const request = decodeTxnRequest(bytes);
       const error = validateTxn(request, this.limits)?.code;
       if (error !== undefined) return error;
@@ -114,7 +114,7 @@ export class KvApi implements SliceReader {
     });
 
   readonly compact: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const { revision, physical } = decodeCompactRequest(bytes);
       return this.#write(
         "compact",
@@ -125,16 +125,16 @@ export class KvApi implements SliceReader {
       );
     });
 
-  slice(
+  readSlice(
     bytes: Uint8Array,
     {
       range,
-      long,
+      mayBeLarge: long,
       needsSteps = false,
       inParts = false,
       isJobPoll = false,
       serializable,
-      takesLarge,
+      prefersLarge: takesLarge,
     }: SliceOptions,
     context: CallContext,
     done: ResponseCallback,
@@ -143,10 +143,10 @@ export class KvApi implements SliceReader {
     const call = calls.begin("slice", bytes, context, done);
     call.key = range.key;
     call.request = range;
-    call.takesLarge = takesLarge;
+    call.prefersLarge = takesLarge;
     call.inParts = inParts;
     const shortReaders = context.mayLag === true && serializable ? readers.lagging : readers;
-    if (isJobPoll) readers.offers.tell(call);
+    if (isJobPoll) readers.jobPolls.tell(call);
     else if (needsSteps) selectReader(readers.stepped, serializable).tell(call);
     else selectReader(long ? readers.long : shortReaders, serializable).tell(call);
     return call;
@@ -213,11 +213,11 @@ export class KvApi implements SliceReader {
     call.isIndependent = kind === "compact";
     const ignoreValuePuts = request === undefined ? 0 : countIgnoreValuePuts(request);
     call.assumedCost = request === undefined ? 0 : ASSUMED_COST * countRangeCompares(request);
-    if (touchesMany(call)) call.assumedCostUnlessCheap = ASSUMED_COST;
+    if (touchesManyKeys(call)) call.assumedCostUnlessCheap = ASSUMED_COST;
     if (ignoreValuePuts > 0) {
       // A put with `ignore_value` stores a value again whose size is known only from the response. So its limits are checked as late as possible, when it is sent and the responses to earlier such puts have been counted.
-      call.lastCheck = () => this.#checkLimits(call, context, addsData);
-      const isNearLimit = history.isNearlyFull || rates?.limits(toPutOrTxnOp(request), context.caller) === true;
+      call.checkBeforeSend = () => this.#checkLimits(call, context, addsData);
+      const isNearLimit = history.isNearlyFull || rates?.appliesTo(toPutOrTxnOp(request), context.caller) === true;
       const isSmallLikely = ignoreValuePuts === 1 && !isNearLimit;
       // Near a limit, a batch of such writes could exceed it, so each costs a full batch.
       call.assumedCostUnlessCheap = isNearLimit ? BATCH_COST.max : call.assumedCost + ASSUMED_COST;

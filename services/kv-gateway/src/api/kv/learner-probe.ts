@@ -2,7 +2,7 @@ import { equalBytes, utf8 } from "@quorate/base";
 import { etcdserverpb } from "@quorate/protocol";
 import { hasVote } from "@quorate/quorum";
 import type { Abandonable, ApiMethod } from "../../call/api-method";
-import { definite } from "../../call/request-failure";
+import { definiteFailure } from "../../call/request-failure";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
 import { NODE_TIMEOUT_MS, type NodeQueries } from "../../routing/node-queries";
@@ -44,7 +44,7 @@ export function refusingProbeAtLearner(
       if (isAbandoned) return;
       if (voter === homeMember || (status === undefined && !directory.isLearner(homeMember)))
         call = range(PROBE, context, done);
-      else done({ kind: "failed", failure: definite("at-learner") });
+      else done({ kind: "failed", failure: definiteFailure("at-learner") });
     });
     return {
       abandon: (): void => {

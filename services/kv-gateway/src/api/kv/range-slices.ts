@@ -1,9 +1,9 @@
-import { returnMemory } from "@quorate/base";
+import { releaseBuffer } from "@quorate/base";
 import type { KeyRange, RangeRequest } from "@quorate/mvcc";
 import { DecodeError, etcdserverpb, splitRangeResponse, type RangeEnd, type RangePage } from "@quorate/protocol";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import type { Abandonable, CallContext } from "../../call/api-method";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 
 /** Key-values stay in the buffer of their slice if they fill at least this fraction of it. Otherwise they are copied. */
 const ZERO_COPY_FRACTION_MIN = 7 / 8;
@@ -13,7 +13,7 @@ export interface SliceOptions {
   readonly range: KeyRange;
   readonly serializable: boolean;
   /** Whether the response may be large, so that other calls shouldn't share a batch with it. */
-  readonly long: boolean;
+  readonly mayBeLarge: boolean;
   /** Whether a node has deferred the range, because it must read it in several steps. */
   readonly needsSteps?: boolean;
   /** Whether the whole range is wanted in parts, instead of its first slice. Needs `needsSteps`. */
@@ -21,12 +21,12 @@ export interface SliceOptions {
   /** Whether this is a poll for jobs by a worker of a queue. */
   readonly isJobPoll?: boolean;
   /** Whether one large slice is better than several smaller ones. */
-  readonly takesLarge: boolean;
+  readonly prefersLarge: boolean;
 }
 
 export interface SliceReader {
   /** Reads the first slice of a valid range: as much as a node returns in one response. */
-  slice(
+  readSlice(
     bytes: Uint8Array,
     options: SliceOptions,
     context: CallContext,
@@ -37,10 +37,10 @@ export interface SliceReader {
 export interface RangeSlicesListener {
   /**
    * @param kvs Encoded `kvs` fields of a RangeResponse, possibly empty. They belong to the listener, which should
-   * `returnMemory` after their last use.
+   * `releaseBuffer` after their last use.
    * @param end Set for the last part. Call `next` to get the next one.
    */
-  part(kvs: Uint8Array, end: RangeEnd | undefined): void;
+  onPart(kvs: Uint8Array, end: RangeEnd | undefined): void;
   fail(failure: RequestFailure): void;
 }
 
@@ -90,7 +90,7 @@ export class RangeSlices implements Abandonable {
    *
    * @param outcome The response to the whole range, which contains only its first slice.
    */
-  take(outcome: CallOutcome): void {
+  acceptFirstSlice(outcome: CallOutcome): void {
     this.#onResponse(outcome, true);
   }
 
@@ -106,9 +106,9 @@ export class RangeSlices implements Abandonable {
       countOnly: countOnly || this.#nextRequestKind === "count",
       serializable,
     }).finish();
-    this.#call = this.kv.slice(
+    this.#call = this.kv.readSlice(
       bytes,
-      { range: this.#request, serializable, long: true, takesLarge: false },
+      { range: this.#request, serializable, mayBeLarge: true, prefersLarge: false },
       this.#header === undefined ? this.context : { ...this.context, mayLag: true },
       (outcome) => this.#onResponse(outcome, serializable),
     );
@@ -126,7 +126,7 @@ export class RangeSlices implements Abandonable {
       page = splitRangeResponse(outcome.bytes);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
-      return this.#fail(definite("internal", error.message));
+      return this.#fail(definiteFailure("internal", error.message));
     }
     // A member in this process uses the slice's buffer again, for a later slice. Left to the garbage collector, the buffers would add up to
     // the size of the range. The key-values stay in that buffer, unless they would keep much more memory alive than they take.
@@ -136,7 +136,7 @@ export class RangeSlices implements Abandonable {
       this.#nextRequestKind === "keys" &&
       kvs.length >= ZERO_COPY_FRACTION_MIN * kvs.buffer.byteLength;
     this.#processPage(isZeroCopy ? page : { ...page, kvs: new Uint8Array(kvs) }, outcome.next);
-    if (!isZeroCopy) returnMemory(outcome.bytes);
+    if (!isZeroCopy) releaseBuffer(outcome.bytes);
   }
 
   #processPage(page: RangePage, next: Uint8Array | undefined): void {
@@ -150,7 +150,7 @@ export class RangeSlices implements Abandonable {
     if (page.more) this.#hasMore = true;
     if (next === undefined) {
       this.#isFinished = true;
-      return this.listener.part(kvs, { header: this.#header, more: this.#hasMore, count: this.#count });
+      return this.listener.onPart(kvs, { header: this.#header, more: this.#hasMore, count: this.#count });
     }
     this.#nextKey = new Uint8Array(next);
     const { limit } = this.#request;
@@ -158,7 +158,7 @@ export class RangeSlices implements Abandonable {
     else if (limit > 0 && this.#sentKeys >= limit) this.#nextRequestKind = "one-more";
     else this.#nextRequestKind = "keys";
     if (kvs.length === 0) this.next();
-    else this.listener.part(kvs, undefined);
+    else this.listener.onPart(kvs, undefined);
   }
 
   #fail(failure: RequestFailure): void {

@@ -1,6 +1,6 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
-import { CURRENT, SlicedStore } from "../../../testing/sliced-store";
+import { CURRENT_REVISION, SlicedStore } from "../../../testing/sliced-store";
 import { testGateway } from "../../../testing/test-gateway";
 import type { RequestFailure } from "../../call/request-failure";
 import type { StreamSink } from "../../call/stream-method";
@@ -65,7 +65,7 @@ describe("RangeStream", () => {
     );
     const last = chunks.at(-1)!;
     expect([saturatingNumber(last.header!.revision!), saturatingNumber(last.count!), last.more]).toEqual([
-      CURRENT,
+      CURRENT_REVISION,
       75,
       false,
     ]);

@@ -1,9 +1,9 @@
-import { concatBytes, returnMemory } from "@quorate/base";
+import { concatBytes, releaseBuffer } from "@quorate/base";
 import { validateRange, type RangeRequest } from "@quorate/mvcc";
 import { DecodeError, encodeChunkHead, type RangeEnd } from "@quorate/protocol";
 import { decodeRangeRequest } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import type { StreamMethod, StreamCall, StreamSink } from "../../call/stream-method";
 import type { KvApi } from "./kv-api";
 import { RangeSlices, type RangeSlicesListener } from "./range-slices";
@@ -34,7 +34,7 @@ class RangeStream implements StreamCall, RangeSlicesListener {
       request = decodeRangeRequest(bytes);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
-      return this.sink.end(definite("malformed", error.message));
+      return this.sink.end(definiteFailure("malformed", error.message));
     }
     const failure = validateStreamRequest(request);
     if (failure !== undefined) return this.sink.end(failure);
@@ -55,7 +55,7 @@ class RangeStream implements StreamCall, RangeSlicesListener {
     this.#slices?.abandon();
   }
 
-  part(kvs: Uint8Array, end: RangeEnd | undefined): void {
+  onPart(kvs: Uint8Array, end: RangeEnd | undefined): void {
     const canSendMore = this.#send(encodeChunkHead(kvs.length, end), kvs);
     if (end !== undefined) this.sink.end();
     else if (canSendMore) this.#slices?.next();
@@ -72,20 +72,20 @@ class RangeStream implements StreamCall, RangeSlicesListener {
       return this.sink.send(kvs);
     }
     const chunk = concatBytes([head, kvs]);
-    returnMemory(kvs);
+    releaseBuffer(kvs);
     return this.sink.send(chunk);
   }
 }
 
 function validateStreamRequest(request: RangeRequest): RequestFailure | undefined {
   const error = validateRange(request);
-  if (error !== undefined) return definite(error.code);
+  if (error !== undefined) return definiteFailure(error.code);
   if (request.sortTarget !== "key" || request.sortOrder === "descend") {
-    return definite("unimplemented", "RangeStream does not support custom sort orders");
+    return definiteFailure("unimplemented", "RangeStream does not support custom sort orders");
   }
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
   if ([minModRevision, maxModRevision, minCreateRevision, maxCreateRevision].some((bound) => bound !== 0)) {
-    return definite("unimplemented", "RangeStream does not support revision filters");
+    return definiteFailure("unimplemented", "RangeStream does not support revision filters");
   }
   return undefined;
 }

@@ -1,5 +1,5 @@
 /** What a client has written recently. */
-export interface Written {
+export interface WriteTotals {
   readonly clientBytes: number;
   /** The part of `clientBytes` that was written under one prefix. */
   readonly prefixBytes: number;
@@ -25,7 +25,7 @@ export class RecentWrites {
   #periodStart = -Infinity;
 
   /** Begins the next period if it is due. */
-  age(now: number, periodMs: number): void {
+  rotateIfDue(now: number, periodMs: number): void {
     if (now - this.#periodStart < periodMs && this.#entries < ENTRIES_MAX) return;
     if (now - this.#periodStart >= 2 * periodMs) this.#current.clear();
     this.#previous = this.#current;
@@ -51,7 +51,7 @@ export class RecentWrites {
     prefixTotals.writes += 1;
   }
 
-  totalsFor(client: string, prefix: string): Written {
+  totalsFor(client: string, prefix: string): WriteTotals {
     const current = this.#current.get(client);
     const previous = this.#previous.get(client);
     const currentPrefix = current?.byPrefix.get(prefix);

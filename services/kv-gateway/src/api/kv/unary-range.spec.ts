@@ -3,7 +3,7 @@ import * as fc from "fast-check";
 import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
-import { CURRENT, SlicedStore } from "../../../testing/sliced-store";
+import { CURRENT_REVISION, SlicedStore } from "../../../testing/sliced-store";
 import { testGateway } from "../../../testing/test-gateway";
 
 type Request = etcdserverpb.RangeRequest.$Properties;
@@ -63,7 +63,7 @@ describe("a Range whose response comes in slices", () => {
         const expected = countOnly ? [] : names.slice(0, limit > 0 ? limit : undefined);
         const more = !countOnly && expected.length < keys;
         expect(range({ limit, countOnly })).toEqual([
-          { revision: CURRENT, keys: expected, more, count: keys },
+          { revision: CURRENT_REVISION, keys: expected, more, count: keys },
         ]);
       }),
       { numRuns: 150 },
@@ -91,7 +91,7 @@ describe("a Range whose response comes in slices", () => {
     const kept: CallOutcome[] = [];
     ask({}, (outcome) => {
       kept.push(outcome);
-      if (outcome.kind === "ok") outcome.memoryHandle!.keep();
+      if (outcome.kind === "ok") outcome.memoryHandle!.retain();
     });
     const [first] = kept;
     if (first?.kind !== "ok") throw new Error("The first answer has room");
@@ -138,7 +138,7 @@ describe("a Range whose response comes in slices", () => {
 
   describe("for a caller that takes parts", () => {
     const from = (address: string) => ({ takesParts: true, client: { protocol: "grpc", address } }) as const;
-    const keep = (outcome: CallOutcome) => void (outcome.kind === "ok" && outcome.memoryHandle?.keep());
+    const keep = (outcome: CallOutcome) => void (outcome.kind === "ok" && outcome.memoryHandle?.retain());
 
     /** A list of all keys has about 1900 bytes. Its members count the requests for parts. */
     function counting(bytesMax: number) {
@@ -176,7 +176,7 @@ describe("a Range whose response comes in slices", () => {
 
   it("stops waiting at its deadline, and over NATS after a minute", () => {
     const { send, ask, time, responseBudget: responses } = build(100, 10, 2100);
-    ask({}, (outcome) => void (outcome.kind === "ok" && outcome.memoryHandle?.keep()));
+    ask({}, (outcome) => void (outcome.kind === "ok" && outcome.memoryHandle?.retain()));
     const { usedBytes: held } = responses;
     const ends: string[] = [];
     const note = (outcome: CallOutcome) => ends.push(outcome.kind === "ok" ? "ok" : outcome.failure.code);
@@ -205,7 +205,7 @@ describe("a Range whose response comes in slices", () => {
     for (const node of nodes) {
       node.read = (read) => (turns-- > 0 ? unread.read(read) : store.read(read));
     }
-    ask({}, (outcome) => void (outcome.kind === "ok" && outcome.memoryHandle?.keep()));
+    ask({}, (outcome) => void (outcome.kind === "ok" && outcome.memoryHandle?.retain()));
     expect(turns).toBe(-1);
     turns = 0;
     time.advance(5000);

@@ -1,4 +1,4 @@
-import { equalBytes, returnMemory, type Clock, type Timer } from "@quorate/base";
+import { equalBytes, releaseBuffer, type Clock, type Timer } from "@quorate/base";
 import type { RangeRequest } from "@quorate/mvcc";
 import {
   isShortOfferRequest,
@@ -16,7 +16,7 @@ import {
   type CallContext,
   fail,
 } from "../../call/api-method";
-import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import { flowOfCall } from "../../call/shares";
 import { ChunkedCollector, ContiguousCollector, type ResponseCollector } from "./collected-answer";
 import { RangeSlices, type SliceReader } from "./range-slices";
@@ -113,15 +113,15 @@ export class UnaryRange implements Abandonable {
     const options = {
       range: request,
       serializable: request.serializable,
-      long: isLongRange(request),
+      mayBeLarge: isLongRange(request),
       needsSteps: this.#needsSteps,
       isJobPoll: isShortOfferRequest(bytes, request),
       // While other responses wait for memory, this slice will probably be dropped and read again. So a small one is requested.
-      takesLarge: this.#reservation !== undefined || !responseBudget.hasWaiting,
+      prefersLarge: this.#reservation !== undefined || !responseBudget.hasWaiting,
     };
-    return kv.slice(bytes, options, context, (outcome) => {
+    return kv.readSlice(bytes, options, context, (outcome) => {
       if (outcome.kind === "ok" && this.#shouldStayAtMember(outcome)) {
-        returnMemory(outcome.bytes);
+        releaseBuffer(outcome.bytes);
         this.#stopJoining();
         this.#startDeadlineTimer();
         return this.#requestInParts();
@@ -138,21 +138,21 @@ export class UnaryRange implements Abandonable {
       if (this.#takesParts && this.#stallTimer === undefined) this.#startStallTimer();
       // The slice is empty: the other calls of the batch filled the response, or the node deferred it. So there is nothing to join yet.
       if (outcome.next !== undefined && equalBytes(outcome.next, request.key)) {
-        this.#needsSteps = options.long && !request.countOnly && isSorted(request);
+        this.#needsSteps = options.mayBeLarge && !request.countOnly && isSorted(request);
         this.#reservation?.release(); // others must not wait for these steps
         this.#reservation = undefined;
         return retry();
       }
       const { length } = outcome.bytes;
       if (this.#reservation === undefined && length > this.#connectionAllowance()) {
-        returnMemory(outcome.bytes);
+        releaseBuffer(outcome.bytes);
         return this.#requestInParts();
       }
       const isAllowed = length <= responseSizeLimit(context, responseBudget);
-      if (isAllowed && this.#reservation === undefined && !responseBudget.hasRoom(length, outcome.next === undefined)) {
+      if (isAllowed && this.#reservation === undefined && !responseBudget.hasCapacity(length, outcome.next === undefined)) {
         // There is no memory for this slice. Keeping it while it waits would use that memory anyway. So it is dropped, and read again once
         // its memory is reserved.
-        returnMemory(outcome.bytes);
+        releaseBuffer(outcome.bytes);
         this.#reservation = responseBudget.open(flowOfCall(context));
         return this.#reservation.reserve(length, retry);
       }
@@ -162,7 +162,7 @@ export class UnaryRange implements Abandonable {
       const dependencies = {
         ...this.dependencies,
         done: (joined: CallOutcome) => this.#done(joined),
-        room: () => this.#connectionAllowance(),
+        connectionAllowance: () => this.#connectionAllowance(),
       };
       this.#currentCall = new LargeRange(this.#call, dependencies, outcome, reservation);
     });
@@ -202,12 +202,12 @@ export class UnaryRange implements Abandonable {
     const options = {
       range: request,
       serializable,
-      long: true,
+      mayBeLarge: true,
       needsSteps: true,
       inParts: true,
-      takesLarge: false,
+      prefersLarge: false,
     };
-    this.#partsCall = kv.slice(bytes, options, context, (outcome) => {
+    this.#partsCall = kv.readSlice(bytes, options, context, (outcome) => {
       // A response in parts may have been queued beyond the deadline.
       if (this.#isAbandoned) return outcome.kind === "ok" ? outcome.parts?.close() : undefined;
       this.#done(outcome);
@@ -258,7 +258,7 @@ class LargeRange implements Abandonable {
 
   constructor(
     private readonly call: UnaryRangeCall,
-    private readonly dependencies: UnaryRangeDependencies & { readonly room: () => number },
+    private readonly dependencies: UnaryRangeDependencies & { readonly connectionAllowance: () => number },
     first: CallOutcome,
     reservation: MemoryReservation,
   ) {
@@ -266,7 +266,7 @@ class LargeRange implements Abandonable {
     this.#reservation = reservation;
     this.#collector = call.context.takesParts === true ? new ChunkedCollector() : new ContiguousCollector(this.#bytesMax);
     this.#slices = this.#open();
-    this.#slices.take(first);
+    this.#slices.acceptFirstSlice(first);
   }
 
   abandon(): void {
@@ -278,7 +278,7 @@ class LargeRange implements Abandonable {
 
   #open(): RangeSlices {
     return new RangeSlices(this.call, this.call.context, this.dependencies.kv, {
-      part: (kvs, end) => this.#add(kvs, end),
+      onPart: (kvs, end) => this.#add(kvs, end),
       fail: (failure) => this.#failed(failure),
     });
   }
@@ -288,14 +288,14 @@ class LargeRange implements Abandonable {
     const tail = end && encodeRangeTail(end);
     const bytes = kvs.length + (head?.length ?? 0) + (tail?.length ?? 0);
     const isTooLarge =
-      this.#length + bytes > this.#bytesMax || (this.#length > 0 && bytes > this.dependencies.room());
-    if (isTooLarge) return this.#end(definite("answer-too-large"));
+      this.#length + bytes > this.#bytesMax || (this.#length > 0 && bytes > this.dependencies.connectionAllowance());
+    if (isTooLarge) return this.#end(definiteFailure("answer-too-large"));
     let isSettled = false;
     const onSettled = (refusal: ResponseRefusal | undefined): void => {
       isSettled = true;
       if (this.#isFinished) return;
       if (refusal === "gave-way") return this.#restart();
-      if (refusal !== undefined) return this.#end(definite(refusal));
+      if (refusal !== undefined) return this.#end(definiteFailure(refusal));
       this.#length += bytes;
       this.#collector.add(kvs);
       if (head === undefined || tail === undefined) this.#slices.next();

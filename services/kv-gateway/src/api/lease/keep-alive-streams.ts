@@ -1,7 +1,7 @@
 import type { Subscription } from "@quorate/transport";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
 
 export interface KeepAliveStreamsDependencies {
@@ -31,7 +31,7 @@ export class KeepAliveStreams {
 
   /** Ends all streams so that the process can stop. Clients reconnect to another gateway. */
   stop(): void {
-    for (const stream of [...this.#streams]) stream.fail(definite("stopped"));
+    for (const stream of [...this.#streams]) stream.fail(definiteFailure("stopped"));
   }
 }
 
@@ -62,8 +62,8 @@ class KeepAliveStream implements StreamCall {
   start(): void {
     const { tracker } = this.dependencies;
     if (!this.context.requireLeader) return;
-    if (tracker.isLeaderless) return this.fail(definite("no-leader"));
-    this.#leaderLoss = tracker.onLoss(() => this.fail(definite("no-leader")));
+    if (tracker.isLeaderMissing) return this.fail(definiteFailure("no-leader"));
+    this.#leaderLoss = tracker.onLoss(() => this.fail(definiteFailure("no-leader")));
   }
 
   receive(request: Uint8Array): void {

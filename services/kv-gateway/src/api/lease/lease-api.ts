@@ -43,7 +43,7 @@ export class LeaseApi {
   ) {}
 
   readonly grant: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const request = decodeLeaseGrantRequest(bytes);
       if (request.ttlSeconds > LEASE_TTL_SECONDS_MAX) return "lease-ttl-too-large";
       if (this.dependencies.tracker.isFullOfLeases) return "too-many-leases";
@@ -65,14 +65,14 @@ export class LeaseApi {
     });
 
   readonly revoke: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       decodeLeaseRevokeRequest(bytes);
       return this.dependencies.calls.send(this.dependencies.proposer, "lease-revoke", bytes, context, done);
     });
 
   /** Renews a lease once. `KeepAliveStreams` serves the stream of etcd's API. */
   readonly keepAlive: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const id = decodeLeaseKeepAliveRequest(bytes);
       const renew = (): Abandonable =>
         this.dependencies.calls.send(this.dependencies.leaseReader, "keep-alive", bytes, context, done);
@@ -86,7 +86,7 @@ export class LeaseApi {
     });
 
   readonly timeToLive: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       const { id, keys } = decodeLeaseTimeToLiveRequest(bytes);
       const { calls, leaseKeys, leaseReader } = this.dependencies;
       const query = (): Abandonable =>
@@ -97,7 +97,7 @@ export class LeaseApi {
 
   /** Returns the leases that one member knows, like a serializable read. */
   readonly leases: ApiMethod = (bytes, context, done) =>
-    this.dependencies.calls.checked(context, done, () => {
+    this.dependencies.calls.runChecked(context, done, () => {
       decodeMessage("LeaseLeasesRequest", etcdserverpb.LeaseLeasesRequest, bytes);
       return this.dependencies.calls.send(this.dependencies.serializable, "leases", bytes, context, done);
     });

@@ -11,7 +11,7 @@ export function alarmMethod(
   linearizableReader: ActorRef<ReadCall>,
 ): ApiMethod {
   return (bytes, context, done) =>
-    calls.checked(context, done, () =>
+    calls.runChecked(context, done, () =>
       decodeAlarmQuery(bytes).action === "get"
         ? calls.send(linearizableReader, "alarms", bytes, context, done)
         : calls.send(proposer, "alarm", bytes, context, done),

@@ -11,7 +11,7 @@ import type { MemberDirectory } from "../../routing/member-directory";
 import type { NewestRevision } from "../../routing/newest-revision";
 import type { NodeQueries } from "../../routing/node-queries";
 import { type ResponseCallback, type ApiMethod, type CallContext, fail } from "../../call/api-method";
-import { isReadable, lacksLeader } from "../api-calls";
+import { checkDecodable, failIfNoLeader } from "../api-calls";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../../version";
 
 export interface MaintenanceApiOptions {
@@ -40,7 +40,7 @@ export class MaintenanceApi {
     private readonly directory: MemberDirectory,
     private readonly tracker: LeaderTracker,
     private readonly clock: Clock,
-    private readonly newest: Pick<NewestRevision, "revision" | "toldRevision" | "record">,
+    private readonly newestSeen: Pick<NewestRevision, "revision" | "clientVisibleRevision" | "record">,
   ) {
     this.#leaderStatus = new LeaderStatus(queries, clock);
   }
@@ -50,8 +50,8 @@ export class MaintenanceApi {
    * a home member returns the leader's view.
    */
   readonly status: ApiMethod = (request, context, done) => {
-    if (!isReadable(etcdserverpb.StatusRequest, request, done)) return undefined;
-    if (lacksLeader(context, this.tracker, done)) return undefined;
+    if (!checkDecodable(etcdserverpb.StatusRequest, request, done)) return undefined;
+    if (failIfNoLeader(context, this.tracker, done)) return undefined;
     return this.#respondWithStatus(encodeStatus, context, done);
   };
 
@@ -60,8 +60,8 @@ export class MaintenanceApi {
    * target. This call has no part in a downgrade of Quorate: see docs/tasks/upgrade.md.
    */
   readonly downgrade: ApiMethod = (request, context, done) => {
-    if (!isReadable(etcdserverpb.DowngradeRequest, request, done)) return undefined;
-    if (lacksLeader(context, this.tracker, done)) return undefined;
+    if (!checkDecodable(etcdserverpb.DowngradeRequest, request, done)) return undefined;
+    if (failIfNoLeader(context, this.tracker, done)) return undefined;
     const { action, version } = etcdserverpb.DowngradeRequest.decode(request);
     if (action !== etcdserverpb.DowngradeRequest.DowngradeAction.CANCEL) {
       const isVersion = /^\d+\.\d+(\.\d+)?$/.test(version);
@@ -72,20 +72,20 @@ export class MaintenanceApi {
 
   /** Returns a hash of a member's keys and values. Members with the same revision and compact revision return the same hash. */
   readonly hashKv: ApiMethod = (request, context, done) => {
-    if (!isReadable(etcdserverpb.HashKVRequest, request, done)) return undefined;
+    if (!checkDecodable(etcdserverpb.HashKVRequest, request, done)) return undefined;
     return this.#hash({ kind: "hash-kv", bytes: request }, context, done);
   };
 
   /** Returns a hash of everything that a member stores, for tests. It may differ between members. */
   readonly hash: ApiMethod = (request, context, done) => {
-    if (!isReadable(etcdserverpb.HashRequest, request, done)) return undefined;
+    if (!checkDecodable(etcdserverpb.HashRequest, request, done)) return undefined;
     return this.#hash({ kind: "hash", bytes: request }, context, done);
   };
 
   /** Responds once the member has deleted all compacted versions, so that its reported size has fallen. RocksDB shrinks its files later, by itself. The call never fails for a slow or absent member, because that work goes on without it. */
   readonly defragment: ApiMethod = (request, context, done) => {
-    if (!isReadable(etcdserverpb.DefragmentRequest, request, done)) return undefined;
-    if (lacksLeader(context, this.tracker, done)) return undefined;
+    if (!checkDecodable(etcdserverpb.DefragmentRequest, request, done)) return undefined;
+    if (failIfNoLeader(context, this.tracker, done)) return undefined;
     const respond = (): void =>
       done({ kind: "ok", bytes: etcdserverpb.DefragmentResponse.encode({}).finish() });
     const now = this.clock.now();
@@ -127,9 +127,9 @@ export class MaintenanceApi {
 
   #respondWithStatus(encode: StatusEncoder, { timeoutMs }: CallContext, done: ResponseCallback): undefined {
     const deadline = this.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs);
-    const revision = this.newest.toldRevision;
+    const revision = this.newestSeen.clientVisibleRevision;
     const respond = (status: NodeStatus): void => {
-      this.newest.record(status.revision);
+      this.newestSeen.record(status.revision);
       // Monitoring needs the status of a member that can't catch up, too. Its applied index shows how far it lags.
       const reportedStatus = status.revision >= revision ? status : { ...status, revision: revision as Revision };
       done({ kind: "ok", bytes: encode(reportedStatus) });
@@ -138,7 +138,7 @@ export class MaintenanceApi {
       if (status === undefined) return fail(done, "member-unreachable");
       const waitMs = Math.min(CATCH_UP_MS, (deadline - this.clock.now()) / 3);
       if (status.revision >= revision || waitMs < 1) return respond(status);
-      this.queries.reach(status.memberId, revision, waitMs, (hasReached) => {
+      this.queries.waitForRevision(status.memberId, revision, waitMs, (hasReached) => {
         if (hasReached) this.queries.status(status.memberId, waitMs, (newer) => respond(newer ?? status));
         else respond(status);
       });
@@ -148,10 +148,10 @@ export class MaintenanceApi {
 
   #hash(query: RawMaintenanceQuery, context: CallContext, done: ResponseCallback): undefined {
     const recordRevision: ResponseCallback = (outcome) => {
-      if (outcome.kind === "ok") this.newest.record(decodeHeaderRevision(outcome.bytes));
+      if (outcome.kind === "ok") this.newestSeen.record(decodeHeaderRevision(outcome.bytes));
       done(outcome);
     };
-    return this.sendQuery(query, context, recordRevision, this.newest.revision);
+    return this.sendQuery(query, context, recordRevision, this.newestSeen.revision);
   }
 
   /**
@@ -160,7 +160,7 @@ export class MaintenanceApi {
    * @param minRevision The member gets a moment to catch up to this revision.
    */
   sendQuery(query: RawMaintenanceQuery, context: CallContext, done: ResponseCallback, minRevision = 0): undefined {
-    if (lacksLeader(context, this.tracker, done)) return undefined;
+    if (failIfNoLeader(context, this.tracker, done)) return undefined;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, LONG_OPERATION_TIMEOUT_MS);
     this.#queryCandidates(this.#candidates(), { query, minRevision, deadline }, done);
     return undefined;
@@ -182,7 +182,7 @@ export class MaintenanceApi {
       });
     if (minRevision === 0) return send();
     // An operator uses the hash to examine a member that is stuck at an entry which it can't apply. So the last candidate is queried even if it can't catch up.
-    this.queries.reach(member, minRevision, Math.min(HASH_CATCH_UP_MS, remainingMs() / 2), (hasReached) =>
+    this.queries.waitForRevision(member, minRevision, Math.min(HASH_CATCH_UP_MS, remainingMs() / 2), (hasReached) =>
       hasReached || others.length === 0 ? send() : tryNext(),
     );
   }

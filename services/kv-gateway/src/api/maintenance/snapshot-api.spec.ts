@@ -135,7 +135,7 @@ describe("Maintenance.Snapshot", () => {
     serve(memberId(1));
     const readBefore: number[] = [];
     const confirm = jest
-      .spyOn(NodeQueries.prototype, "confirm")
+      .spyOn(NodeQueries.prototype, "readBarrier")
       .mockImplementation((_member, _ms, done) => done(readBefore.push(asked.length) === 2));
     expect(await call(gateway).ended).toBeUndefined();
     confirm.mockRestore();

@@ -1,7 +1,7 @@
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
 import { NODE_TIMEOUT_MS } from "../../routing/node-queries";
-import { definite, toClientStatus, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, toClientStatus, type RequestFailure } from "../../call/request-failure";
 import type { StreamMethod } from "../../call/stream-method";
 import { SnapshotStream, type SnapshotDependencies } from "./snapshot-stream";
 
@@ -33,9 +33,9 @@ export class SnapshotApi {
     return {
       receive: () => {
         if (stream !== undefined) return;
-        if (context.requireLeader && this.dependencies.tracker.isLeaderless)
-          return sink.end(definite("no-leader"));
-        if (this.#streams.size >= SNAPSHOTS_MAX) return sink.end(definite("too-many-requests"));
+        if (context.requireLeader && this.dependencies.tracker.isLeaderMissing)
+          return sink.end(definiteFailure("no-leader"));
+        if (this.#streams.size >= SNAPSHOTS_MAX) return sink.end(definiteFailure("too-many-requests"));
         const { directory } = this.options;
         const newStream = new SnapshotStream(
           { directory, candidates: this.#candidates(), startAfter: this.#lastConversion },

@@ -9,7 +9,7 @@ import { etcdserverpb } from "@quorate/protocol";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { NodeQueries } from "../../routing/node-queries";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import type { StreamSink } from "../../call/stream-method";
 
 export interface SnapshotStreamOptions {
@@ -97,7 +97,7 @@ export class SnapshotStream {
   /** Called when the gateway stops. */
   stop(): void {
     if (this.#cancelled) return;
-    this.sink.end(definite("stopped"));
+    this.sink.end(definiteFailure("stopped"));
     this.cancel();
   }
 
@@ -114,8 +114,8 @@ export class SnapshotStream {
       await this.#send(file, bytes);
       return undefined;
     } catch (error) {
-      if (error instanceof StateLostError) return definite("member-unreachable");
-      return definite("internal", `the snapshot could not be made: ${messageOf(error)}`);
+      if (error instanceof StateLostError) return definiteFailure("member-unreachable");
+      return definiteFailure("internal", `the snapshot could not be made: ${messageOf(error)}`);
     } finally {
       this.#source?.[Symbol.dispose]();
       this.#converted.resolve();
@@ -129,8 +129,8 @@ export class SnapshotStream {
     for (;;) {
       const opened = await this.#openAny(true);
       if (opened !== undefined) return opened;
-      if (tracker.isLeaderless) return (await this.#openAny(false)) ?? definite("member-unreachable");
-      if (clock.now() >= deadline) return definite("member-unreachable");
+      if (tracker.isLeaderMissing) return (await this.#openAny(false)) ?? definiteFailure("member-unreachable");
+      if (clock.now() >= deadline) return definiteFailure("member-unreachable");
       await pause(CATCH_UP_MS.pause, clock);
     }
   }
@@ -140,7 +140,7 @@ export class SnapshotStream {
     let busy = false;
     for (const member of this.options.candidates) {
       const isEligible = !mustBeConfirmed || (await this.#confirm(member));
-      if (this.#cancelled) return definite("stopped");
+      if (this.#cancelled) return definiteFailure("stopped");
       if (!isEligible) continue;
       const { randomTransferId } = this.dependencies;
       this.#source = new StateChunks({ ...TRANSFER_OPTIONS, member, transfer: randomTransferId() }, this.dependencies);
@@ -149,11 +149,11 @@ export class SnapshotStream {
       busy ||= response === "busy";
       this.#source[Symbol.dispose]();
     }
-    return busy ? definite("too-many-requests") : undefined;
+    return busy ? definiteFailure("too-many-requests") : undefined;
   }
 
   #confirm(member: MemberId): Promise<boolean> {
-    return new Promise((resolve) => this.dependencies.queries.confirm(member, CONFIRM_TIMEOUT_MS, resolve));
+    return new Promise((resolve) => this.dependencies.queries.readBarrier(member, CONFIRM_TIMEOUT_MS, resolve));
   }
 
   async #writeFile(file: SpoolFile, source: StateChunks): Promise<number> {

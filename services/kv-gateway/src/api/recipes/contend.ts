@@ -1,11 +1,11 @@
 import { binaryString, equalBytes } from "@quorate/base";
 import { operation, type ResponseHeader } from "@quorate/client";
-import { ContenderQueue, isQueued, valueChange, type Contender } from "@quorate/client/internal";
+import { ContenderQueue, isQueued, proclaimPlan, type Contender } from "@quorate/client/internal";
 import type { LeaseId } from "@quorate/lease";
 import { signedId, type v3lockpb } from "@quorate/protocol";
 import type { FailureCode } from "../../call/request-failure";
-import type { Deletions } from "./deletions";
-import { RecipeError, REPEATED, type Caller, type RecipeStore } from "./recipe-store";
+import type { DeletionWatcher } from "./deletions";
+import { RecipeError, REPLACED_BY_RETRY, type Caller, type RecipeStore } from "./recipe-store";
 
 export interface ContendRequest {
   /** The name of the lock or the election. */
@@ -15,21 +15,21 @@ export interface ContendRequest {
   /** If the lease already has a key in the queue, replaces the key's value. */
   readonly overwrites: boolean;
   /** The failure to report if the contender's key is deleted. */
-  readonly lost: FailureCode;
+  readonly lostFailure: FailureCode;
 }
 
 /** The contender that holds the lock or leads now. */
 export interface ContendResult {
   readonly contender: Contender;
   /** The header of the response that created the key. */
-  readonly joined: ResponseHeader;
+  readonly joinHeader: ResponseHeader;
   /** The header of the response that showed the key to be the first one. */
   readonly header: ResponseHeader;
 }
 
 export interface ContendDependencies {
   readonly store: RecipeStore;
-  readonly deletions: Deletions;
+  readonly deletions: DeletionWatcher;
   /** Retries an attempt until the cluster responds, even after the caller has disconnected. */
   readonly cleanUpInBackground: (attempt: () => Promise<unknown>) => void;
 }
@@ -40,7 +40,7 @@ export interface ContendDependencies {
  * If the call fails or the caller disconnects, the key is deleted. As in etcd, that includes a key that an earlier call created, unless that key was already the first one in the queue. A call that was replaced by its own retry leaves the key to that retry.
  */
 export async function contend(
-  { name, lease, value, overwrites, lost: lostFailure }: ContendRequest,
+  { name, lease, value, overwrites, lostFailure }: ContendRequest,
   { store, deletions, cleanUpInBackground }: ContendDependencies,
   caller: Caller,
 ): Promise<ContendResult> {
@@ -55,14 +55,14 @@ export async function contend(
     // A caller that left while its key was created must not hold the lock.
     if (existing === undefined) caller.signal.throwIfAborted();
     if (overwrites && existing !== undefined && !equalBytes(existing.value, value)) {
-      const { succeeded } = await store.write(valueChange(contender, value), caller);
+      const { succeeded } = await store.write(proclaimPlan(contender, value), caller);
       if (!succeeded) throw RecipeError.of(lostFailure);
     }
     const header = isFirst ? joinHeader : await queue.untilFirst(queueEntry);
     if (header === undefined) throw RecipeError.of(lostFailure);
-    return { contender, joined: joinHeader, header };
+    return { contender, joinHeader, header };
   } catch (error) {
-    if (caller.signal.reason !== REPEATED) cleanUpInBackground(() => withdraw(contender, store, caller));
+    if (caller.signal.reason !== REPLACED_BY_RETRY) cleanUpInBackground(() => withdraw(contender, store, caller));
     throw error;
   }
 }

@@ -13,7 +13,7 @@ interface Waiter {
  * Waits for deleted keys. All callers share one watch stream, which is open only while somebody waits. The stream survives the
  * loss of its fan-out and continues at the same revision, so no deletion is missed.
  */
-export class Deletions {
+export class DeletionWatcher {
   readonly #waiters = new Map<bigint, Waiter>();
   #stream: WatchStream | undefined;
   #lastId = 0n;

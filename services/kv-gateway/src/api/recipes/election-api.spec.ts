@@ -5,7 +5,7 @@ import type { CallContext } from "../../call/api-method";
 import type { StreamCall } from "../../call/stream-method";
 import { grpcStatusOf } from "../../call/request-failure";
 import { GENERATED_LEASE_ID } from "../../../testing/test-gateway";
-import { RecipeBench, type TestCall } from "../../../testing/recipe-bench";
+import { RecipeHarness, type TestCall } from "../../../testing/recipe-bench";
 
 const pb = v3electionpb;
 type LeaderKey = v3electionpb.LeaderKey.$Properties;
@@ -18,7 +18,7 @@ interface Observed {
   reads: boolean;
 }
 
-class Bench extends RecipeBench {
+class Bench extends RecipeHarness {
   campaign(lease: bigint, value = `v${lease}`): TestCall<v3electionpb.CampaignResponse> {
     const request = pb.CampaignRequest.encode({ name: utf8("e"), lease: wireId(lease), value: utf8(value) });
     return this.call(this.parts.gateway.election.campaign, request, pb.CampaignResponse);
@@ -72,7 +72,7 @@ class Bench extends RecipeBench {
 
   /** Returns the responses since the last call. */
   async received({ received }: Observed): Promise<string[]> {
-    await this.pass();
+    await this.advance();
     return received.splice(0);
   }
 }
@@ -97,7 +97,7 @@ describe("ElectionApi", () => {
     expect(first).toMatchObject({ name: Buffer.from("e"), key: Buffer.from("e/1") });
     expect(saturatingNumber(first.rev ?? 0)).toBe(revision());
     const second = bench.campaign(2n);
-    await bench.pass(1000);
+    await bench.advance(1000);
     expect(second.response).toBeUndefined();
     await bench.awaitResponse(bench.resign(first));
     expect(decodeUtf8(second.response!.leader!.key!)).toBe("e/2");
@@ -118,7 +118,7 @@ describe("ElectionApi", () => {
   it("doesn't elect a candidate whose lease ended while it waited", async () => {
     await elect(1n);
     const second = bench.campaign(2n);
-    await bench.pass();
+    await bench.advance();
     await bench.revoke(2n);
     expect(second.failure).toBe("2 election: not leader");
   });
@@ -126,9 +126,9 @@ describe("ElectionApi", () => {
   it("deletes the key of a candidate whose caller leaves", async () => {
     await elect(1n);
     const second = bench.campaign(2n);
-    await bench.pass();
+    await bench.advance();
     second.abandon();
-    await bench.pass();
+    await bench.advance();
     expect(await bench.keys()).toEqual(["e/1=v1"]);
   });
 
@@ -139,7 +139,7 @@ describe("ElectionApi", () => {
     const stranger = bench.proclaim({ ...leader, rev: 1 }, "wrong");
     const unnamed = bench.proclaim(null, "wrong");
     const empty = bench.proclaim({}, "wrong");
-    await bench.pass();
+    await bench.advance();
     expect([stranger, unnamed, empty].map(({ failure }) => failure)).toEqual([
       "2 election: not leader",
       '2 "leader" field must be provided',
@@ -162,13 +162,13 @@ describe("ElectionApi", () => {
     await bench.awaitResponse(bench.resign({ ...leader, rev: 1 }));
     expect(await bench.keys()).toEqual(["e/1=v1"]);
     const unnamed = bench.resign(null);
-    await bench.pass();
+    await bench.advance();
     expect(unnamed.failure).toBe('2 "leader" field must be provided');
   });
 
   it("reports that there is no leader", async () => {
     const asked = bench.leader();
-    await bench.pass();
+    await bench.advance();
     expect(asked.failure).toBe("2 election: no leader");
   });
 
@@ -189,7 +189,7 @@ describe("ElectionApi", () => {
       await elect(3n);
       expect(await bench.received(observed)).toEqual([`e/3=v3@${revision()}`]);
       observed.call.cancel();
-      await bench.pass();
+      await bench.advance();
       expect(bench.parts.gateway.watch.streamCount).toBe(0);
     });
 
@@ -205,14 +205,14 @@ describe("ElectionApi", () => {
       bench.parts.network.crash("fanout1");
       bench.startFanout(2);
       await bench.awaitResponse(bench.proclaim(first, "ready"));
-      await bench.pass(3000);
+      await bench.advance(3000);
       expect(await bench.received(observed)).toEqual([`e/1=ready@${revision()}`]);
       bench.parts.network.crash("fanout2");
       await bench.awaitResponse(bench.resign(first));
       await elect(2n);
       bench.startFanout(3);
       bench.store.fanout!.hub.compacted(revision() as Revision);
-      await bench.pass(5000);
+      await bench.advance(5000);
       expect(await bench.received(observed)).toEqual([`e/2=v2@${revision()}`]);
     });
 
@@ -224,7 +224,7 @@ describe("ElectionApi", () => {
       await bench.awaitResponse(bench.proclaim(first, "ready"));
       bench.campaign(2n);
       await bench.awaitResponse(bench.resign(first));
-      await bench.pass(1000);
+      await bench.advance(1000);
       const unread = await bench.received(observed);
       expect(unread.length).toBeLessThanOrEqual(1);
       observed.reads = true;
@@ -242,7 +242,7 @@ describe("ElectionApi", () => {
       expect(await bench.received(observed)).toHaveLength(1);
       bench.campaign(2n);
       await bench.awaitResponse(bench.resign(first));
-      await bench.pass(1000);
+      await bench.advance(1000);
       expect(await bench.received(observed)).toEqual([]);
       observed.call.drained();
       expect(await bench.received(observed)).toEqual([`e/2=v2@${revision()}`]);
@@ -258,14 +258,14 @@ describe("ElectionApi", () => {
 
     it("ends at its deadline, with the gateway, and without a leader if it requires one", async () => {
       const late = bench.observe({ timeoutMs: 100 });
-      await bench.pass(200);
+      await bench.advance(200);
       expect(late.received).toEqual(["end 4 context deadline exceeded"]);
       const open = bench.observe();
-      await bench.pass();
+      await bench.advance();
       bench.parts.gateway.watch.close();
       expect(open.received).toEqual(["end 14 etcdserver: server stopped"]);
       bench.parts.nodes[0].follows(undefined, 6);
-      await bench.pass();
+      await bench.advance();
       expect(bench.observe({ requireLeader: true }).received).toEqual(["end 14 etcdserver: no leader"]);
     });
   });

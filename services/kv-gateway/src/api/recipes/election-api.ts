@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, type Clock } from "@quorate/base";
-import { contenderKeys, FIRST_CONTENDER, valueChange, type Contender } from "@quorate/client/internal";
+import { contenderKeys, FIRST_CONTENDER, proclaimPlan, type Contender } from "@quorate/client/internal";
 import type { LeaseId } from "@quorate/lease";
 import { saturatingNumber, signedId, v3electionpb, wireId } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
@@ -44,8 +44,8 @@ export class ElectionApi {
       async (request, caller) => {
         const { name, value } = request;
         const lease = await ensureLease(signedId(request.lease) as LeaseId, store, caller);
-        const contendRequest = { name, lease, value, overwrites: true, lost: "not-elected" } as const;
-        const { contender, joined: joinHeader } = await contend(contendRequest, dependencies, caller);
+        const contendRequest = { name, lease, value, overwrites: true, lostFailure: "not-elected" } as const;
+        const { contender, joinHeader } = await contend(contendRequest, dependencies, caller);
         const { key, createRevision } = contender;
         const leader = { name, key, rev: createRevision, lease: wireId(lease) };
         return CampaignResponse.encode({ header: wireHeader(joinHeader), leader }).finish();
@@ -56,7 +56,7 @@ export class ElectionApi {
       const contender = toContender(leader);
       // As in etcd, a leader key without a lease gets a new one. Without a lease the value would stay for ever.
       const lease = await ensureLease(contender.lease as LeaseId, store, caller);
-      const { header, succeeded } = await store.write(valueChange({ ...contender, lease }, value), caller);
+      const { header, succeeded } = await store.write(proclaimPlan({ ...contender, lease }, value), caller);
       if (!succeeded) throw RecipeError.of("not-elected");
       return ProclaimResponse.encode({ header: wireHeader(header) }).finish();
     });

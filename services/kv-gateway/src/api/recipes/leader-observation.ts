@@ -7,7 +7,7 @@ import {
 } from "@quorate/client/internal";
 import { DecodeError, decodeMessage, v3electionpb } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import type { StreamCall, StreamSink } from "../../call/stream-method";
 import type { WatchApi } from "../watch/watch-api";
 import { LeaderWatch, type ObservedEvent } from "./leader-watch";
@@ -30,7 +30,7 @@ export class LeaderObservation implements StreamCall {
     private readonly sink: StreamSink,
   ) {
     if (context.timeoutMs > TIMER_MS_MAX) return;
-    this.#deadline = clock.setTimer(context.timeoutMs, () => this.#end(definite("deadline-exceeded")));
+    this.#deadline = clock.setTimer(context.timeoutMs, () => this.#end(definiteFailure("deadline-exceeded")));
   }
 
   /** Only the first request counts, as in etcd. */
@@ -41,7 +41,7 @@ export class LeaderObservation implements StreamCall {
       this.#begin(name);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
-      this.#end(definite("malformed", error.message));
+      this.#end(definiteFailure("malformed", error.message));
     }
   }
 

@@ -11,7 +11,7 @@ import {
 } from "@quorate/protocol";
 import { failureFor } from "../../middleware/auth/permissions";
 import type { CallContext, WatchableRanges } from "../../call/api-method";
-import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import type { WatchApi } from "../watch/watch-api";
 import type { WatchStream } from "../watch/watch-stream";
 import { createRequest } from "./wire-messages";
@@ -96,13 +96,13 @@ export class LeaderWatch {
   #receive(bytes: Uint8Array): boolean {
     const response = decodeMessage("WatchResponse", etcdserverpb.WatchResponse, new Uint8Array(bytes));
     if (this.#refusal !== undefined) {
-      this.failed(failureFor("recipe", definite(this.#refusal)));
+      this.failed(failureFor("recipe", definiteFailure(this.#refusal)));
       return false;
     }
     if (response.created && response.canceled) {
       const quota = parseQuotaDetails(response.failureDetails);
       this.failed({
-        ...definite(quota ? "quota-exceeded" : "too-many-streams", response.cancelReason),
+        ...definiteFailure(quota ? "quota-exceeded" : "too-many-streams", response.cancelReason),
         quota,
       });
       return false;

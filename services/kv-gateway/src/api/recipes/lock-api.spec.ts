@@ -2,12 +2,12 @@ import { decodeUtf8, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb, saturatingNumber, v3lockpb, wireId } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
-import { RecipeBench, type TestCall } from "../../../testing/recipe-bench";
+import { RecipeHarness, type TestCall } from "../../../testing/recipe-bench";
 import { refuse } from "../../../testing/scripted-node";
 
 const { LockRequest, LockResponse, UnlockRequest, UnlockResponse } = v3lockpb;
 
-class Bench extends RecipeBench {
+class Bench extends RecipeHarness {
   lock(lease: bigint, context: Partial<CallContext> = {}): TestCall<v3lockpb.LockResponse> {
     const request = LockRequest.encode({ name: utf8("m"), lease: wireId(lease) });
     return this.call(this.parts.gateway.lock.lock, request, LockResponse, context);
@@ -48,9 +48,9 @@ describe("LockApi", () => {
   it("lets others wait in order", async () => {
     await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
-    await bench.pass();
+    await bench.advance();
     const third = bench.lock(3n);
-    await bench.pass(5000);
+    await bench.advance(5000);
     expect([keyOf(second), keyOf(third)]).toEqual([undefined, undefined]);
     await bench.awaitResponse(bench.unlock("m/1"));
     expect([keyOf(second), keyOf(third)]).toEqual(["m/2", undefined]);
@@ -61,16 +61,16 @@ describe("LockApi", () => {
   it("sends no requests while it waits", async () => {
     await bench.awaitResponse(bench.lock(1n));
     bench.lock(2n);
-    await bench.pass(100);
+    await bench.advance(100);
     const asked = bench.parts.nodes.map(({ reads, proposals }) => reads.length + proposals.length);
-    await bench.pass(10_000);
+    await bench.advance(10_000);
     expect(bench.parts.nodes.map(({ reads, proposals }) => reads.length + proposals.length)).toEqual(asked);
   });
 
   it("reports an expired session as soon as a waiting key is deleted", async () => {
     await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
-    await bench.pass();
+    await bench.advance();
     await bench.revoke(2n);
     expect(keyOf(second)).toBe("2 mutex: session is expired");
   });
@@ -78,13 +78,13 @@ describe("LockApi", () => {
   it("doesn't give the lock to a lease that ended together with the owner's", async () => {
     await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
-    await bench.pass();
+    await bench.advance();
     bench.store.pauseDeliveries();
     await bench.revoke(1n);
     await bench.revoke(2n);
     expect(keyOf(second)).toBeUndefined();
-    bench.store.release();
-    await bench.pass();
+    bench.store.resumeDeliveries();
+    await bench.advance();
     expect(keyOf(second)).toBe("2 mutex: session is expired");
   });
 
@@ -103,16 +103,16 @@ describe("LockApi", () => {
       };
     }
     const second = bench.lock(2n);
-    await bench.pass(100);
+    await bench.advance(100);
     expect(keyOf(second)).toBe("m/2");
   });
 
   it("misses no deletion between its read and its watch", async () => {
     await bench.awaitResponse(bench.lock(1n));
     bench.lock(2n);
-    await bench.pass();
+    await bench.advance();
     const third = bench.lock(3n);
-    await bench.pass();
+    await bench.advance();
     for (const node of bench.parts.nodes) {
       node.read = ({ reads }) => {
         const response = bench.store.read(reads);
@@ -121,7 +121,7 @@ describe("LockApi", () => {
       };
     }
     deleteAtOnce("m/2");
-    await bench.pass(100);
+    await bench.advance(100);
     expect(keyOf(third)).toBe("m/3");
   });
 
@@ -130,7 +130,7 @@ describe("LockApi", () => {
     const read = jest.spyOn(bench.store, "read");
     const txns = (): number => read.mock.calls.flat(2).filter(({ kind }) => kind === "txn").length;
     const second = bench.lock(2n);
-    await bench.pass();
+    await bench.advance();
     expect(txns()).toBe(0);
     await bench.awaitResponse(bench.unlock("m/1"));
     expect([keyOf(second), txns()]).toEqual(["m/2", 1]);
@@ -139,11 +139,11 @@ describe("LockApi", () => {
   it("deletes the key of a caller that leaves, and wakes the next one", async () => {
     await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
-    await bench.pass();
+    await bench.advance();
     const third = bench.lock(3n);
-    await bench.pass();
+    await bench.advance();
     second.abandon();
-    await bench.pass();
+    await bench.advance();
     expect(await bench.keys()).toEqual(["m/1", "m/3"]);
     await bench.awaitResponse(bench.unlock("m/1"));
     expect([keyOf(second), keyOf(third)]).toEqual([undefined, "m/3"]);
@@ -153,23 +153,23 @@ describe("LockApi", () => {
   it("releases a lock whose caller left before the response", async () => {
     const asked = bench.lock(1n);
     asked.abandon();
-    await bench.pass();
+    await bench.advance();
     expect(await bench.keys()).toEqual([]);
   });
 
   it("keeps a lock whose owner requests it again and leaves", async () => {
     await bench.awaitResponse(bench.lock(1n));
     bench.lock(1n).abandon();
-    await bench.pass();
+    await bench.advance();
     expect(await bench.keys()).toEqual(["m/1"]);
   });
 
   it("deletes the key at the caller's deadline, and reports the deadline", async () => {
     await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n, { timeoutMs: 500 });
-    await bench.pass(490);
+    await bench.advance(490);
     expect(keyOf(second)).toBeUndefined();
-    await bench.pass(50);
+    await bench.advance(50);
     expect(keyOf(second)).toBe("4 context deadline exceeded");
     expect(await bench.keys()).toEqual(["m/1"]);
   });
@@ -177,14 +177,14 @@ describe("LockApi", () => {
   it("deletes the key even if the cluster doesn't answer for a long time", async () => {
     await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
-    await bench.pass();
+    await bench.advance();
     const { propose } = bench.parts.nodes[0];
     bench.parts.nodes[0].propose = () => undefined;
     second.abandon();
-    await bench.pass(20_000);
+    await bench.advance(20_000);
     expect(bench.parts.gateway.recipeCalls.idle).toBe(false);
     bench.parts.nodes[0].propose = propose;
-    await bench.pass(8000);
+    await bench.advance(8000);
     expect(await bench.keys()).toEqual(["m/1"]);
     expect(bench.parts.gateway.recipeCalls.idle).toBe(true);
   });
@@ -192,42 +192,42 @@ describe("LockApi", () => {
   it("continues to wait when the fan-out and the leader change", async () => {
     await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
-    await bench.pass();
+    await bench.advance();
     bench.parts.network.crash("fanout1");
     bench.startFanout(2); // it has no past events
     bench.parts.nodes[0].propose = () => refuse("not-leader", 6, bench.parts.nodes[1].options.member);
     for (const node of bench.parts.nodes) node.follows(bench.parts.nodes[1].options.member, 6);
     await bench.awaitResponse(bench.unlock("m/1"));
-    await bench.pass(5000);
+    await bench.advance(5000);
     expect(keyOf(second)).toBe("m/2");
   });
 
   it("reads the keys again after a compaction", async () => {
     await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
-    await bench.pass();
+    await bench.advance();
     bench.parts.network.crash("fanout1");
     await bench.awaitResponse(bench.unlock("m/1"));
     bench.lock(3n);
-    await bench.pass();
+    await bench.advance();
     bench.startFanout(2);
     bench.store.fanout!.hub.compacted(bench.store.revision as Revision);
-    await bench.pass(5000);
+    await bench.advance(5000);
     expect(keyOf(second)).toBe("m/2");
   });
 
   it("grants a lease of a minute to a caller without one, and doesn't renew it", async () => {
     expect(keyOf(bench.lock(0n))).toBeUndefined();
-    await bench.pass();
+    await bench.advance();
     expect(await bench.keys()).toEqual(["m/1ea5e"]);
-    await bench.pass(60_000);
+    await bench.advance(60_000);
     expect(bench.parts.nodes.flatMap(({ leaseRequests: leaseAsks }) => leaseAsks)).toEqual([]);
   });
 
   it("forwards errors of the store without their code, as etcd does", async () => {
     const unknown = bench.lock(77n);
     const nothing = bench.unlock("");
-    await bench.pass();
+    await bench.advance();
     expect(keyOf(unknown)).toBe("2 etcdserver: requested lease not found");
     expect(nothing.failure).toBe("2 etcdserver: key is not provided");
     await bench.awaitResponse(bench.unlock("no such key"));
@@ -245,9 +245,9 @@ describe("LockApi", () => {
   it("ends with the gateway, after its key was deleted", async () => {
     await bench.awaitResponse(bench.lock(1n));
     const second = bench.lock(2n);
-    await bench.pass();
+    await bench.advance();
     bench.parts.gateway.recipeCalls.stop();
-    await bench.pass();
+    await bench.advance();
     expect(keyOf(second)).toBe("14 etcdserver: server stopped");
     expect(keyOf(bench.lock(3n))).toBe("14 etcdserver: server stopped");
     expect(await bench.keys()).toEqual(["m/1"]);

@@ -32,7 +32,7 @@ export class LockApi {
           lease,
           value: EMPTY_BYTES,
           overwrites: false,
-          lost: "session-expired",
+          lostFailure: "session-expired",
         } as const;
         const { contender, header } = await contend(contendRequest, dependencies, caller);
         return v3lockpb.LockResponse.encode({ header: wireHeader(header), key: contender.key }).finish();

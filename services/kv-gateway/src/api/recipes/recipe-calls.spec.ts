@@ -18,7 +18,7 @@ describe("RecipeCalls", () => {
       {
         clock: time,
         tracker: gateway.tracker,
-        newest: { revision: 0 },
+        newestSeen: { revision: 0 },
         tracer: NO_TRACER,
         largeResponses: new LargeResponseDelivery(new ResponseBudget({ bytesMax: 1e6 }), Infinity),
       },

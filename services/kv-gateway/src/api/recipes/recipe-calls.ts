@@ -9,8 +9,8 @@ import {
   fail,
 } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
-import { definite, type RequestFailure } from "../../call/request-failure";
-import { RecipeError, REPEATED, type Caller, type RecipeStore } from "./recipe-store";
+import { definiteFailure, type RequestFailure } from "../../call/request-failure";
+import { RecipeError, REPLACED_BY_RETRY, type Caller, type RecipeStore } from "./recipe-store";
 
 /** The longest delay of a timer, 24 days. A longer deadline counts as none. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -68,7 +68,7 @@ export class RecipeCalls {
     queueEntryId?: (request: Request) => string | undefined,
   ): ApiMethod {
     return (bytes, context, done) =>
-      this.calls.checked(context, done, () => {
+      this.calls.runChecked(context, done, () => {
         const request = decodeMessage(name, type, bytes);
         if (this.#isStopping) return "stopped";
         const mayLeaveUnnoticed = context.client?.protocol === "nats" && context.timeoutMs > TIMER_MS_MAX;
@@ -77,7 +77,7 @@ export class RecipeCalls {
         const earlier = id === undefined ? undefined : this.#replaceable.get(id);
         if (earlier === undefined && this.#count >= this.callsMax) return "too-many-requests";
         const running = { call: new AbortController(), callers: [...(earlier?.callers.splice(0) ?? []), done] };
-        earlier?.call.abort(REPEATED);
+        earlier?.call.abort(REPLACED_BY_RETRY);
         if (running.callers.length > CALLERS_PER_ENTRY_MAX) fail(running.callers.shift()!, "deadline-exceeded");
         return this.#begin((caller) => run(request, caller), context, running, id);
       });
@@ -147,6 +147,6 @@ export class RecipeCalls {
  */
 export function toRequestFailure(error: unknown): RequestFailure {
   if (error instanceof RecipeError) return error.failure;
-  if (error instanceof DecodeError) return definite("internal", error.message);
+  if (error instanceof DecodeError) return definiteFailure("internal", error.message);
   throw error;
 }

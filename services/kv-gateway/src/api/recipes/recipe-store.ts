@@ -19,7 +19,7 @@ import { decodeMessage, etcdserverpb, signedId } from "@quorate/protocol";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import type { KvApi } from "../kv/kv-api";
 import type { LeaseApi } from "../lease/lease-api";
-import { type RequestFailure, definite, type FailureCode } from "../../call/request-failure";
+import { type RequestFailure, definiteFailure, type FailureCode } from "../../call/request-failure";
 
 /** A call of a lock or election failed. */
 export class RecipeError extends Error {
@@ -30,12 +30,12 @@ export class RecipeError extends Error {
   }
 
   static of(code: FailureCode): RecipeError {
-    return new RecipeError(definite(code));
+    return new RecipeError(definiteFailure(code));
   }
 }
 
 /** The reason with which a call is aborted when its own retry replaces it. */
-export const REPEATED = RecipeError.of("deadline-exceeded");
+export const REPLACED_BY_RETRY = RecipeError.of("deadline-exceeded");
 
 /** The failures that may go away on a retry. */
 const TEMPORARY_FAILURES: ReadonlySet<FailureCode> = new Set<FailureCode>([

@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import type { FlowKey } from "@quorate/protocol";
 import { watchEventsSize } from "@quorate/wire";
 import type { ResponseBudget, MemoryReservation, ResponseRefusal } from "../answer-budget";
-import { encodeEvents, HEAD_BYTES, type ResponseFormat } from "./revision-answers";
+import { encodeEvents, RESPONSE_HEAD_BYTES_MAX, type ResponseFormat } from "./revision-answers";
 
 export interface LargeRevisionOptions {
   readonly revision: Revision;
@@ -44,12 +44,12 @@ export class LargeRevision {
    *
    * @returns The reason for cancelling the watcher if the revision is too large.
    */
-  announce(events: readonly Uint8Array[]): string | undefined {
+  countPart(events: readonly Uint8Array[]): string | undefined {
     this.size.events += events.length;
     this.size.bytes += watchEventsSize(events);
     const { revision, form, responseBytesMax } = this.options;
     const bytesMax = Math.min(responseBytesMax, form.kind === "whole" ? this.budget.bytesMax : Infinity);
-    if (form.kind === "fragments" || HEAD_BYTES + this.size.bytes <= bytesMax) return undefined;
+    if (form.kind === "fragments" || RESPONSE_HEAD_BYTES_MAX + this.size.bytes <= bytesMax) return undefined;
     return (
       `quorate: revision ${revision} has more than ${bytesMax} bytes of changes for this watcher. Read the keys and watch ` +
       `from revision ${revision + 1} on, watch without previous values, or watch with fragment`

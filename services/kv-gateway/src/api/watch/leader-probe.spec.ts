@@ -15,7 +15,7 @@ class Bench {
   readonly asked: { readonly at: number; readonly respond: (status: NodeStatus | undefined) => void }[] = [];
   readonly tracker = {
     leader: leaderAt(1n, 5),
-    doubt: (suspect: LeaderTerm) => void this.doubted.push(suspect),
+    suspect: (suspect: LeaderTerm) => void this.doubted.push(suspect),
     learn: (belief: LeaderReport) => void this.learned.push(belief),
   };
   readonly probe: LeaderProbe;

@@ -1,4 +1,4 @@
-import { type Clock, type Timer, everyBeat } from "@quorate/base";
+import { type Clock, type Timer, setAlignedInterval } from "@quorate/base";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { NodeQueries } from "../../routing/node-queries";
 
@@ -25,7 +25,7 @@ export class LeaderProbe {
   acquire(): void {
     this.#streams += 1;
     if (this.#streams > 1) return;
-    this.#timer = everyBeat(this.dependencies.clock, this.intervalMs, () => this.#probe());
+    this.#timer = setAlignedInterval(this.dependencies.clock, this.intervalMs, () => this.#probe());
   }
 
   release(): void {
@@ -38,7 +38,7 @@ export class LeaderProbe {
     const { leader } = tracker;
     if (leader === undefined) return;
     queries.status(leader.member, this.intervalMs, (status) => {
-      if (status === undefined) tracker.doubt(leader);
+      if (status === undefined) tracker.suspect(leader);
       else tracker.learn({ sender: status.memberId, term: status.term, leader: status.leader });
     });
   }

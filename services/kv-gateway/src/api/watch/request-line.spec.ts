@@ -1,21 +1,21 @@
 import type { WatchRequest } from "@quorate/wire";
-import { RequestLine } from "./request-line";
-import type { Wait } from "./waiting-line";
+import { WatchRequestQueue } from "./request-line";
+import type { CancelableWait } from "./waiting-line";
 
 function start() {
   const waits = { users: [] as (() => void)[], turns: [] as (() => void)[] };
   const handled: number[] = [];
   const waitIn =
-    (list: (() => void)[]): Wait =>
+    (list: (() => void)[]): CancelableWait =>
     (done) => {
       list.push(done);
       return () => undefined;
     };
-  const line = new RequestLine({
-    untilCurrent: waitIn(waits.users),
+  const line = new WatchRequestQueue({
+    waitForAuthState: waitIn(waits.users),
     costOf: () => 4096,
     waitForScheduler: () => waitIn(waits.turns),
-    untilCounted: () => undefined,
+    waitForQuota: () => undefined,
     handle: (request) => handled.push("watchId" in request ? Number(request.watchId) : -1),
   });
   const add = (kind: string, ...ids: number[]): void =>

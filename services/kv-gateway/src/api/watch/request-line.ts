@@ -1,17 +1,17 @@
 import type { QuotaRefusal } from "@quorate/protocol";
 import type { WatchRequest } from "@quorate/wire";
-import { WaitingLine, type Wait } from "./waiting-line";
+import { OrderedSteps, type CancelableWait } from "./waiting-line";
 
 /** Requests that arrive together are scheduled as one unit of work, up to this cost. */
 const GROUP_COST_MAX = 16 * 1024;
 
-export interface RequestLineDependencies {
+export interface WatchRequestQueueDependencies {
   /** Waits for the current users and roles. `undefined`: the stream needs none. */
-  readonly untilCurrent: Wait | undefined;
+  readonly waitForAuthState: CancelableWait | undefined;
   readonly costOf: (request: WatchRequest) => number;
-  readonly waitForScheduler: (cost: number) => Wait;
+  readonly waitForScheduler: (cost: number) => CancelableWait;
   /** Waits until the user's quota admits one more watcher. Returns `undefined` if there is no quota. */
-  readonly untilCounted: (refused: (refusal: QuotaRefusal) => void) => Wait | undefined;
+  readonly waitForQuota: (refused: (refusal: QuotaRefusal) => void) => CancelableWait | undefined;
   readonly handle: (request: WatchRequest, overQuota: QuotaRefusal | undefined) => void;
 }
 
@@ -20,15 +20,15 @@ export interface RequestLineDependencies {
  *
  * A client that reconnects sends thousands of requests at once. They share the first two waits, because a wait for each would take more time and memory than its watcher.
  */
-export class RequestLine {
+export class WatchRequestQueue {
   /** The requests that arrived after the running wait for the users and roles began. They need a new wait. */
   #arrived: WatchRequest[] = [];
-  readonly #authStage = new WaitingLine();
-  readonly #schedulerStage = new WaitingLine();
-  readonly #quotaStage = new WaitingLine();
+  readonly #authStage = new OrderedSteps();
+  readonly #schedulerStage = new OrderedSteps();
+  readonly #quotaStage = new OrderedSteps();
   #isCleared = false;
 
-  constructor(private readonly dependencies: RequestLineDependencies) {}
+  constructor(private readonly dependencies: WatchRequestQueueDependencies) {}
 
   add(request: WatchRequest): void {
     this.#arrived.push(request);
@@ -51,7 +51,7 @@ export class RequestLine {
       this.#awaitScheduler(requests);
       this.#awaitAuthState();
     };
-    this.#authStage.add(next, hasCreate ? this.dependencies.untilCurrent : undefined);
+    this.#authStage.add(next, hasCreate ? this.dependencies.waitForAuthState : undefined);
   }
 
   #awaitScheduler(requests: readonly WatchRequest[]): void {
@@ -67,7 +67,7 @@ export class RequestLine {
 
   #awaitQuota(request: WatchRequest): void {
     if (this.#isCleared) return;
-    const { untilCounted: waitForQuota, handle } = this.dependencies;
+    const { waitForQuota, handle } = this.dependencies;
     let overQuota: QuotaRefusal | undefined;
     const wait = request.kind === "create" ? waitForQuota((refusal) => (overQuota = refusal)) : undefined;
     this.#quotaStage.add(() => handle(request, overQuota), wait);

@@ -58,7 +58,7 @@ export class RevisionResponseBuilder {
 }
 
 /** The most bytes of a response without its events. */
-export const HEAD_BYTES = 128;
+export const RESPONSE_HEAD_BYTES_MAX = 128;
 /** The most bytes for the tag and length of an event. */
 const EVENT_HEAD_BYTES = 6;
 
@@ -66,13 +66,13 @@ const EVENT_HEAD_BYTES = 6;
 export function splitIntoFragments(events: readonly Uint8Array[], bytesMax: number): (readonly Uint8Array[])[] {
   const parts: Uint8Array[][] = [];
   let part: Uint8Array[] = [];
-  let bytes = HEAD_BYTES;
+  let bytes = RESPONSE_HEAD_BYTES_MAX;
   for (const event of events) {
     const size = event.length + EVENT_HEAD_BYTES;
     if (part.length > 0 && bytes + size >= bytesMax) {
       parts.push(part);
       part = [];
-      bytes = HEAD_BYTES;
+      bytes = RESPONSE_HEAD_BYTES_MAX;
     }
     part.push(event);
     bytes += size;

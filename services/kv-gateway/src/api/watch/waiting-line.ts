@@ -1,10 +1,10 @@
 import { Deque } from "@quorate/base";
 
 /** A function that starts a wait, and calls `done` when it is over, possibly at once. It returns a function that cancels the wait. */
-export type Wait = (done: () => void) => () => void;
+export type CancelableWait = (done: () => void) => () => void;
 
 /** Returns a wait that begins `second` when `first` has ended. */
-export function inSequence(first: Wait | undefined, second: Wait | undefined): Wait | undefined {
+export function inSequence(first: CancelableWait | undefined, second: CancelableWait | undefined): CancelableWait | undefined {
   if (first === undefined || second === undefined) return first ?? second;
   return (done) => {
     let cancelSecond: (() => void) | undefined;
@@ -23,14 +23,14 @@ interface Step {
 }
 
 /** Runs steps in their order, although some of them must first wait for something. */
-export class WaitingLine {
+export class OrderedSteps {
   readonly #steps = new Deque<Step>();
 
   get size(): number {
     return this.#steps.size;
   }
 
-  add(run: () => void, wait?: Wait): void {
+  add(run: () => void, wait?: CancelableWait): void {
     if (wait === undefined && this.#steps.size === 0) return run();
     const step: Step = { run, isReady: wait === undefined };
     this.#steps.push(step);

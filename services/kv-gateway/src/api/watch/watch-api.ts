@@ -10,8 +10,8 @@ import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { NodeQueries } from "../../routing/node-queries";
 import { ResponseBudget } from "../answer-budget";
 import type { WatchableRanges } from "../../call/api-method";
-import { definite } from "../../call/request-failure";
-import { NO_FANOUT, UnservedStreams, WatchProbe } from "./watch-health";
+import { definiteFailure } from "../../call/request-failure";
+import { NO_FANOUT_MESSAGE, UnservedStreamMonitor, WatchProbe } from "./watch-health";
 import { WatchStream, type WatchSink, type WatchStreamDependencies } from "./watch-stream";
 import { createWatchSchedulers, type WatchSchedulers } from "./watch-turns";
 import { LeaderProbe } from "./leader-probe";
@@ -20,7 +20,7 @@ export interface WatchApiOptions {
   /** 64 random bits, new at each start. They are part of the subjects on which this gateway receives events. */
   readonly gateway: bigint;
   /** The id of the fan-out in the same process, if there is one. It is tried first. */
-  readonly nearFanout?: bigint | undefined;
+  readonly localFanout?: bigint | undefined;
   /** The interval of progress notifications in milliseconds. Each stream adds up to a tenth at random. */
   readonly watchProgressNotifyMs: number;
   /** The nodes' minimum election timeout in milliseconds. Streams that require a leader check for one at this interval. */
@@ -48,8 +48,8 @@ export interface WatchApiDependencies {
   readonly queries: NodeQueries;
   /** Returns the member id to put into response headers. */
   readonly answerAs: () => RespondAs;
-  readonly newest: WatchStreamDependencies["newest"];
-  readonly quotas?: Pick<WatcherQuotas, "isOn" | "reserve">;
+  readonly newestSeen: WatchStreamDependencies["newestSeen"];
+  readonly quotas?: Pick<WatcherQuotas, "isActive" | "reserve">;
   readonly clientMemory?: ClientMemory | undefined;
 }
 
@@ -68,7 +68,7 @@ const GATEWAY_FLOW = flowOfSender({});
 export class WatchApi {
   /** Checks whether watches work. */
   readonly probe: WatchProbe;
-  readonly #unserved: UnservedStreams<WatchStream>;
+  readonly #unserved: UnservedStreamMonitor<WatchStream>;
   readonly #streams = new Set<WatchStream>();
   readonly #leaderProbe: LeaderProbe;
   readonly #responseBudget: ResponseBudget;
@@ -98,9 +98,9 @@ export class WatchApi {
         }),
       clock,
     );
-    this.#unserved = new UnservedStreams({
+    this.#unserved = new UnservedStreamMonitor({
       clock,
-      isLed: (timeoutMs, done) => {
+      checkLeader: (timeoutMs, done) => {
         const member = tracker.leader?.member;
         if (member === undefined) return done(false);
         queries.status(member, timeoutMs, (status) => done(status?.leader !== undefined));
@@ -111,14 +111,14 @@ export class WatchApi {
       },
       giveUp: (stream) =>
         stream.fail(
-          definite(stream.requiresLeader ? "no-fanout-told" : "no-fanout", `quorate: ${NO_FANOUT}`),
+          definiteFailure(stream.requiresLeader ? "no-fanout-told" : "no-fanout", `quorate: ${NO_FANOUT_MESSAGE}`),
         ),
     });
     // A revision grows only as fast as its client reads, so the others must be able to pass it.
-    this.#responseBudget = new ResponseBudget({ bytesMax: options.largeAnswerBytesMax, behindPart: 1 });
+    this.#responseBudget = new ResponseBudget({ bytesMax: options.largeAnswerBytesMax, behindFraction: 1 });
     this.#leaderProbe = new LeaderProbe(options.electionTimeoutMs, { clock, tracker, queries });
     tracker.onLoss(() => {
-      for (const stream of [...this.#streams]) if (stream.requiresLeader) stream.fail(definite("no-leader"));
+      for (const stream of [...this.#streams]) if (stream.requiresLeader) stream.fail(definiteFailure("no-leader"));
     });
   }
 
@@ -127,8 +127,8 @@ export class WatchApi {
   }
 
   /** The fan-out in the same process. */
-  get nearFanout(): bigint | undefined {
-    return this.options.nearFanout;
+  get localFanout(): bigint | undefined {
+    return this.options.localFanout;
   }
 
   get watcherCount(): number {
@@ -174,9 +174,9 @@ export class WatchApi {
     watchable?: WatchableRanges,
     flow = GATEWAY_FLOW,
   ): WatchStream | undefined {
-    const { prng, tracker, clock, answerAs: headerMemberId, newest: newestSeen } = this.dependencies;
-    if (requireLeader && tracker.isLeaderless) {
-      sink.fail(definite("no-leader"));
+    const { prng, tracker, clock, answerAs: headerMemberId, newestSeen } = this.dependencies;
+    if (requireLeader && tracker.isLeaderMissing) {
+      sink.fail(definiteFailure("no-leader"));
       return undefined;
     }
     const { watchProgressNotifyMs, fragmentBytes, watchStreamWatchersMax } = this.options;
@@ -184,7 +184,7 @@ export class WatchApi {
     const stream: WatchStream = new WatchStream(
       {
         flow,
-        isOwn: flow === GATEWAY_FLOW,
+        isInternal: flow === GATEWAY_FLOW,
         progressNotifyMs: watchProgressNotifyMs * jitter,
         requiresLeader: requireLeader,
         fragmentBytes,
@@ -195,10 +195,10 @@ export class WatchApi {
         clock,
         sink,
         answerAs: headerMemberId,
-        newest: newestSeen,
+        newestSeen,
         responseBudget: this.#responseBudget,
         schedulers: this.#schedulers,
-        allWaiting: this.#queuedRequestMemory,
+        queuedRequestMemory: this.#queuedRequestMemory,
         memory: this.dependencies.clientMemory,
         watchable,
         quotas: this.dependencies.quotas,
@@ -224,7 +224,7 @@ export class WatchApi {
   /** Ends every stream. Clients reconnect to another gateway. */
   close(): void {
     this.probe.close();
-    for (const stream of [...this.#streams]) stream.fail(definite("stopped"));
+    for (const stream of [...this.#streams]) stream.fail(definiteFailure("stopped"));
   }
 
   #newWindowBytes(): number {
@@ -240,7 +240,7 @@ export class WatchApi {
   ): WatchConnection {
     const { subjects, prng, clock } = this.dependencies;
     const localFanout =
-      clock.now() - this.#lastCutOffAt < AVOID_LOCAL_FANOUT_MS ? undefined : this.options.nearFanout;
+      clock.now() - this.#lastCutOffAt < AVOID_LOCAL_FANOUT_MS ? undefined : this.options.localFanout;
     this.#openedCount += 1;
     return new WatchConnection(
       {

@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { NO_FANOUT, WatchProbe } from "./watch-health";
+import { NO_FANOUT_MESSAGE, WatchProbe } from "./watch-health";
 
 it("the probe of the fan-outs opens no stream once its gateway stops, and still answers", () => {
   const time = new VirtualTime();
@@ -11,5 +11,5 @@ it("the probe of the fan-outs opens no stream once its gateway stops, and still 
   time.advance(5000);
   probe.check(verdict);
   expect([stream.open, stream.close].map(({ mock }) => mock.calls.length)).toEqual([1, 1]);
-  expect(verdict.mock.calls).toEqual([[NO_FANOUT], [NO_FANOUT]]);
+  expect(verdict.mock.calls).toEqual([[NO_FANOUT_MESSAGE], [NO_FANOUT_MESSAGE]]);
 });

@@ -1,8 +1,8 @@
 import type { Clock, Timer } from "@quorate/base";
 import type { WatchConnection } from "@quorate/client/internal";
-import type { HealthVerdict } from "@quorate/http-server";
+import type { HealthResultCallback } from "@quorate/http-server";
 
-export const NO_FANOUT = "no fan-out serves watches";
+export const NO_FANOUT_MESSAGE = "no fan-out serves watches";
 
 /** The broker may give an attempt to a fan-out that is stuck while another one works. So each round adds an attempt. */
 const PROBE = { rounds: 10, roundMs: 250 };
@@ -15,7 +15,7 @@ const CUT_OFF_ROUNDS = 4;
 
 /** A health check for watches: opens a stream at a fan-out as a client's watch does, and waits for its first delivery. The stream has no watcher, so it needs no user and no quorum, and writes nothing. The probe runs only on demand. */
 export class WatchProbe {
-  #waiting: HealthVerdict[] | undefined;
+  #waiting: HealthResultCallback[] | undefined;
   #failedAt = -Infinity;
   #isClosed = false;
 
@@ -24,12 +24,12 @@ export class WatchProbe {
     private readonly clock: Clock,
   ) {}
 
-  check(onResult: HealthVerdict): void {
+  check(onResult: HealthResultCallback): void {
     const isRunning = this.#waiting !== undefined;
     const waiting = (this.#waiting ??= []);
     if (this.clock.now() - this.#failedAt < FAILURE_CACHE_MS) {
       this.#failedAt = Infinity; // until the probe ends
-      onResult(NO_FANOUT);
+      onResult(NO_FANOUT_MESSAGE);
     } else waiting.push(onResult);
     if (!isRunning) this.#probe(waiting);
   }
@@ -39,7 +39,7 @@ export class WatchProbe {
     this.#isClosed = true;
   }
 
-  #probe(waiting: readonly HealthVerdict[]): void {
+  #probe(waiting: readonly HealthResultCallback[]): void {
     const attempts: Pick<WatchConnection, "open" | "close">[] = [];
     let timer: Timer | undefined;
     const end = (fault: string | undefined): void => {
@@ -50,7 +50,7 @@ export class WatchProbe {
       for (const onResult of waiting) onResult(fault);
     };
     const round = (): void => {
-      if (this.#isClosed || attempts.length === PROBE.rounds) return end(NO_FANOUT);
+      if (this.#isClosed || attempts.length === PROBE.rounds) return end(NO_FANOUT_MESSAGE);
       timer = this.clock.setTimer(PROBE.roundMs, round);
       const attempt = this.connect(() => end(undefined));
       attempts.push(attempt);
@@ -68,7 +68,7 @@ export interface UnservedStream {
 }
 
 /** Moves streams away from a fan-out that is cut off, and ends those that no fan-out serves although the cluster works. Their clients would mistake the lack of events for a store without changes. While the cluster itself is down, no keys change, and the streams wait for it. */
-export class UnservedStreams<Stream extends UnservedStream> {
+export class UnservedStreamMonitor<Stream extends UnservedStream> {
   /** How many rounds each stream has waited. */
   readonly #rounds = new Map<Stream, number>();
   #timer: Timer | undefined;
@@ -77,7 +77,7 @@ export class UnservedStreams<Stream extends UnservedStream> {
     private readonly dependencies: {
       readonly clock: Clock;
       /** Checks whether a leader responds. */
-      readonly isLed: (timeoutMs: number, done: (checkLeader: boolean) => void) => void;
+      readonly checkLeader: (timeoutMs: number, done: (checkLeader: boolean) => void) => void;
       /** Asks a stream to leave its fan-out, which is cut off from a leader that this gateway reaches. */
       readonly move: (stream: Stream) => void;
       readonly giveUp: (stream: Stream) => void;
@@ -97,7 +97,7 @@ export class UnservedStreams<Stream extends UnservedStream> {
   }
 
   #round(): void {
-    const { clock, isLed: checkLeader, move, giveUp } = this.dependencies;
+    const { clock, checkLeader, move, giveUp } = this.dependencies;
     this.#timer = clock.setTimer(UNSERVED.roundMs, () => this.#round());
     for (const stream of this.#rounds.keys()) if (!stream.isUnserved && !stream.isCutOff) this.forget(stream);
     if (this.#rounds.size === 0) return;

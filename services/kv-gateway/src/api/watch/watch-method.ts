@@ -1,8 +1,8 @@
 import { DecodeError } from "@quorate/protocol";
 import { decodeWatchRequest, type WatchRequest } from "@quorate/wire";
-import { definite } from "../../call/request-failure";
+import { definiteFailure } from "../../call/request-failure";
 import { flowOfCall } from "../../call/shares";
-import { type StreamMethod, ENDED } from "../../call/stream-method";
+import { type StreamMethod, ENDED_STREAM_CALL } from "../../call/stream-method";
 import type { RequestTraces } from "../../middleware/tracing/request-traces";
 import type { WatchApi } from "./watch-api";
 
@@ -34,12 +34,12 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
         },
       },
       requireLeader,
-      traces.watchers(context),
+      traces.watcherSpanStarter(context),
       responseBytesMax,
       watchable,
       flowOfCall(context),
     );
-    if (stream === undefined) return ENDED;
+    if (stream === undefined) return ENDED_STREAM_CALL;
     return {
       receive: (request) => {
         let decoded: WatchRequest;
@@ -47,7 +47,7 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
           decoded = decodeWatchRequest(request);
         } catch (error) {
           if (!(error instanceof DecodeError)) throw error;
-          return stream.fail(definite("malformed", error.message));
+          return stream.fail(definiteFailure("malformed", error.message));
         }
         stream.receive(decoded);
       },

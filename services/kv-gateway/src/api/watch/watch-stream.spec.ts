@@ -333,7 +333,7 @@ describe("WatchStream", () => {
     bench.fanout.put("a", 11);
     bench.fanout.isCutOff = true;
     bench.received(2500);
-    expect(bench.fanout.wanted.slice(0, 2)).toEqual([[0], [12]]);
+    expect(bench.fanout.requestedRevisions.slice(0, 2)).toEqual([[0], [12]]);
     bench.fanout.isCutOff = false;
     bench.fanout.put("a", 12);
     expect([bench.received(10_000), bench.failure]).toEqual([["0@12 12"], undefined]);
@@ -427,7 +427,7 @@ describe("WatchStream", () => {
     bench.fanout.put("a", 14);
     expect(bench.received(3000)).toEqual(["0@14 12,14"]);
     // The new stream continues after the last event that arrived.
-    expect(bench.fanout.wanted).toEqual([[0], [12]]);
+    expect(bench.fanout.requestedRevisions).toEqual([[0], [12]]);
   });
 
   it("ends all streams when the gateway stops", () => {
@@ -444,7 +444,7 @@ describe("WatchStream", () => {
 describe("the memory of a watch stream", () => {
   it("includes the fan-out's part of a new watcher until the watcher is created, or the stream ends", () => {
     const bench = new Bench();
-    const expected = jest.spyOn(bench.parts.gateway.clientMemory, "expect");
+    const expected = jest.spyOn(bench.parts.gateway.clientMemory, "reservePending");
     const expectedBytes = () => expected.mock.calls.reduce((sum, [bytes]) => sum + bytes, 0);
     bench.create();
     expect(expectedBytes()).toBe(512 + 3 * "a".length);

@@ -27,7 +27,7 @@ import {
   toFailureIdentity,
   quotaExceeded,
   toClientStatus,
-  definite,
+  definiteFailure,
   type FailureCode,
   type RequestFailure,
 } from "../../call/request-failure";
@@ -35,11 +35,11 @@ import type { CallTrace, WatchableRanges } from "../../call/api-method";
 import type { ResponseBudget } from "../answer-budget";
 import { LargeRevision } from "./large-revision";
 import { ProgressRequests } from "./progress-requests";
-import { RequestLine } from "./request-line";
+import { WatchRequestQueue } from "./request-line";
 import { splitIntoFragments, RevisionResponseBuilder, type ResponseFormat, type WatchResponsePart } from "./revision-answers";
 import { RevisionRelay } from "./revision-relay";
 import { encodeSharedResponse } from "./shared-answers";
-import { inSequence, WaitingLine, type Wait } from "./waiting-line";
+import { inSequence, OrderedSteps, type CancelableWait } from "./waiting-line";
 import { costOfItems, waitForScheduler, type WatchSchedulers } from "./watch-turns";
 
 /** Receives the responses of a stream. */
@@ -59,7 +59,7 @@ export interface WatchSink {
 export interface WatchStreamOptions {
   readonly flow: FlowKey;
   /** True if the gateway itself watches, for a lock or an election. That call was admitted already, so its watchers skip the memory check. */
-  readonly isOwn: boolean;
+  readonly isInternal: boolean;
   readonly progressNotifyMs: number;
   /** True if the client wants the stream to end when the cluster has no leader. */
   readonly requiresLeader: boolean;
@@ -75,13 +75,13 @@ export interface WatchStreamDependencies {
   readonly sink: WatchSink;
   /** Returns the member id to put into response headers. */
   readonly answerAs: () => RespondAs;
-  readonly newest: SeenRevision & { record(revision: number): void };
+  readonly newestSeen: SeenRevision & { record(revision: number): void };
   /** Memory for revisions that come in parts. */
   readonly responseBudget: ResponseBudget;
   readonly schedulers: WatchSchedulers;
   readonly memory: ClientMemory | undefined;
   /** The memory of the waiting requests of all streams. */
-  readonly allWaiting: { bytes: number };
+  readonly queuedRequestMemory: { bytes: number };
   readonly connect: (
     consumer: (items: readonly WatchItem[], delivery: number, origin: WatchOrigin) => void,
   ) => WatchConnection;
@@ -92,7 +92,7 @@ export interface WatchStreamDependencies {
   readonly ended: () => void;
   /** The ranges that the client may watch. `undefined`: the gateway watches for itself, and no event reaches a client. */
   readonly watchable?: WatchableRanges | undefined;
-  readonly quotas?: Pick<WatcherQuotas, "isOn" | "reserve"> | undefined;
+  readonly quotas?: Pick<WatcherQuotas, "isActive" | "reserve"> | undefined;
 }
 
 type CreateRequest = Extract<WatchRequest, { kind: "create" }>;
@@ -110,7 +110,7 @@ interface ClientWatcher {
   /** The store's revision when the watcher was created. `undefined` until then. */
   createdAtRevision: Revision | undefined;
   /** The client has been sent all its events up to this revision. */
-  reached: Revision;
+  sentRevision: Revision;
   /** True if it was cancelled before its creation was confirmed. Both are confirmed, in this order. */
   isCanceled: boolean;
   /** Set if the gateway has cancelled it. */
@@ -120,7 +120,7 @@ interface ClientWatcher {
   /** The trace span of the creation, until that is confirmed. */
   span: CallTrace | undefined;
   /** The last revision that came in parts. */
-  large: LargeRevision | undefined;
+  largeRevision: LargeRevision | undefined;
 }
 
 /** A create request without a response yet. Responses come in the order of the requests. */
@@ -149,7 +149,7 @@ type EventsItem = Extract<WatchItem, { kind: "events" }>;
 /** The id in responses to refused create requests, and in those about all watchers. No watcher has it. */
 const NO_WATCH_ID = -1n;
 /** The memory limits for queued requests, for one stream and for all. At either limit, a stream stops reading. */
-const WAITING_BYTES_MAX = { own: 1024 * 1024, all: 16 * 1024 * 1024 };
+const WAITING_BYTES_MAX = { perStream: 1024 * 1024, all: 16 * 1024 * 1024 };
 /** The memory of a stream without watchers. */
 const STREAM_BYTES = 6 * 1024;
 /**
@@ -158,12 +158,12 @@ const STREAM_BYTES = 6 * 1024;
  */
 const UNREAD_TIMEOUT_MS = 30_000;
 
-const REFUSED_REVISION = etcdRefusal(definite("compacted"));
-const REFUSED_RANGE = etcdRefusal(definite("malformed", "mvcc: watcher range is empty"));
+const REFUSED_REVISION = etcdRefusal(definiteFailure("compacted"));
+const REFUSED_RANGE = etcdRefusal(definiteFailure("malformed", "mvcc: watcher range is empty"));
 const REFUSED_ID = etcdRefusal(
-  definite("malformed", "mvcc: duplicate watch ID provided on the WatchStream"),
+  definiteFailure("malformed", "mvcc: duplicate watch ID provided on the WatchStream"),
 );
-const REFUSED_TOO_MANY = quorateRefusal(definite("too-many-streams", "quorate: too many watchers on this stream"));
+const REFUSED_TOO_MANY = quorateRefusal(definiteFailure("too-many-streams", "quorate: too many watchers on this stream"));
 
 /** Why a watcher is not created, and the fields of the response that say so. */
 interface Refusal {
@@ -194,8 +194,8 @@ export class WatchStream {
   readonly #byId = new Map<bigint, ClientWatcher>();
   readonly #byNumber = new Map<WatcherNumber, ClientWatcher>();
   readonly #creates = new Deque<PendingCreate>();
-  readonly #requests: RequestLine;
-  readonly #deliveries = new WaitingLine();
+  readonly #requests: WatchRequestQueue;
+  readonly #deliveries = new OrderedSteps();
   /** Created with the client's first progress request. */
   #progress: ProgressRequests | undefined;
   #lastDelivery = 0;
@@ -228,11 +228,11 @@ export class WatchStream {
     this.#connection = dependencies.connect((items, delivery, origin) =>
       this.#enqueueDelivery(items, delivery, origin),
     );
-    this.#requests = new RequestLine({
-      untilCurrent: this.#waitForAuthState(undefined),
+    this.#requests = new WatchRequestQueue({
+      waitForAuthState: this.#waitForAuthState(undefined),
       costOf: queuedRequestBytes,
       waitForScheduler: (cost) => waitForScheduler(dependencies.schedulers.requests, options.flow, cost),
-      untilCounted: (refused) => this.#waitForQuota(refused),
+      waitForQuota: (refused) => this.#waitForQuota(refused),
       handle: (request, overQuota) => this.#handle(request, overQuota),
     });
     this.#trackMemory(STREAM_BYTES);
@@ -278,27 +278,27 @@ export class WatchStream {
   }
 
   get #newestRevision(): Revision {
-    return Math.max(this.#connection.revision, this.dependencies.newest.revision) as Revision;
+    return Math.max(this.#connection.revision, this.dependencies.newestSeen.revision) as Revision;
   }
 
   receive(request: WatchRequest): void {
     if (this.#isEnded) return;
     this.#countWaiting(queuedRequestBytes(request));
     this.#requests.add(request);
-    const { own: perStream, all } = WAITING_BYTES_MAX;
-    const isOverLimit = this.#waitingBytes >= perStream || this.dependencies.allWaiting.bytes >= all;
+    const { perStream, all } = WAITING_BYTES_MAX;
+    const isOverLimit = this.#waitingBytes >= perStream || this.dependencies.queuedRequestMemory.bytes >= all;
     // A stream resumes when its last waiting request is done. Without a waiting request, it would never resume.
     if (isOverLimit && this.#waitingBytes > 0) this.#setBusy(true);
   }
 
   #countWaiting(bytes: number): void {
     this.#waitingBytes += bytes;
-    this.dependencies.allWaiting.bytes += bytes;
+    this.dependencies.queuedRequestMemory.bytes += bytes;
   }
 
-  #waitForQuota(refused: (refusal: QuotaRefusal) => void): Wait | undefined {
+  #waitForQuota(refused: (refusal: QuotaRefusal) => void): CancelableWait | undefined {
     const { watchable, quotas } = this.dependencies;
-    const user = quotas?.isOn === true ? watchable?.user() : undefined;
+    const user = quotas?.isActive === true ? watchable?.user() : undefined;
     if (user === undefined) return undefined;
     return (done) =>
       quotas!.reserve(user, 1, (refusal) => {
@@ -307,7 +307,7 @@ export class WatchStream {
       });
   }
 
-  #waitForAuthState(authVersion: number | undefined): Wait | undefined {
+  #waitForAuthState(authVersion: number | undefined): CancelableWait | undefined {
     const { watchable } = this.dependencies;
     return watchable && ((done) => watchable.whenCurrent(authVersion, done));
   }
@@ -333,7 +333,7 @@ export class WatchStream {
       case "progress":
         if (this.#byNumber.size === 0) return;
         this.#progress ??= new ProgressRequests(this.dependencies.clock, () => this.#connection.progress([]));
-        return this.#progress.request(this.dependencies.newest.revision);
+        return this.#progress.request(this.dependencies.newestSeen.revision);
       case "none":
         return;
       default:
@@ -365,8 +365,8 @@ export class WatchStream {
       else if ("relay" in entry) entry.relay.close();
       else if ("sent" in entry) release(entry);
     }
-    for (const { span, large } of this.#byNumber.values()) {
-      span?.left();
+    for (const { span, largeRevision: large } of this.#byNumber.values()) {
+      span?.endAsAbandoned();
       large?.release();
     }
     this.dependencies.ended();
@@ -393,7 +393,7 @@ export class WatchStream {
       this.#connection.open();
       return this.#respondToCreates();
     }
-    const { revision, compactRevision } = this.dependencies.newest;
+    const { revision, compactRevision } = this.dependencies.newestSeen;
     if (this.#seenRevision?.revision !== revision || this.#seenRevision.compactRevision !== compactRevision)
       this.#seenRevision = { revision, compactRevision };
     const { prevKv, noPut, noDelete, startRevision, progressNotify, fragment } = request;
@@ -409,12 +409,12 @@ export class WatchStream {
       fragment,
       number,
       createdAtRevision: undefined,
-      reached: Math.max(0, startRevision - 1) as Revision,
+      sentRevision: Math.max(0, startRevision - 1) as Revision,
       isCanceled: false,
       cancelReason: undefined,
       isActive: false,
       span,
-      large: undefined,
+      largeRevision: undefined,
     };
     this.#trackMemory(watcherMemory(packed));
     this.#trackExpectedMemory(estimateWatcherBytes(packed));
@@ -430,28 +430,28 @@ export class WatchStream {
   ): Refusal | undefined {
     if (startRevision < 0) return REFUSED_REVISION;
     if (forbidden !== undefined)
-      return { failure: definite(forbidden), fields: { cancelReason: formatCancelReason(forbidden) } };
+      return { failure: definiteFailure(forbidden), fields: { cancelReason: formatCancelReason(forbidden) } };
     if (isEmptyRange(range)) return REFUSED_RANGE;
     if (watchId !== 0n && this.#byId.has(watchId)) return REFUSED_ID;
     return this.#byId.size >= this.options.watchersMax ? REFUSED_TOO_MANY : undefined;
   }
 
   #checkMemory(range: PackedRange): Refusal | undefined {
-    const { isOwn: isInternal, flow } = this.options;
+    const { isInternal, flow } = this.options;
     const text = isInternal ? undefined : this.dependencies.memory?.findRefusal(flow, watcherMemory(range));
-    return text === undefined ? undefined : quorateRefusal(definite("too-many-streams", text));
+    return text === undefined ? undefined : quorateRefusal(definiteFailure("too-many-streams", text));
   }
 
   #trackMemory(bytes: number): void {
     if (this.#isEnded) return;
     this.#bytes += bytes;
-    this.dependencies.memory?.count(this.options.flow, bytes);
+    this.dependencies.memory?.charge(this.options.flow, bytes);
   }
 
   #trackExpectedMemory(bytes: number): void {
     if (this.#isEnded) return;
     this.#expectedBytes += bytes;
-    this.dependencies.memory?.expect(bytes);
+    this.dependencies.memory?.reservePending(bytes);
   }
 
   #cancelForbidden(): void {
@@ -494,13 +494,13 @@ export class WatchStream {
     this.#forget(watcher);
     this.#queueResponse({
       watchId: watcher.watchId,
-      revision: mayLackEvents ? Math.min(watcher.reached, this.#newestRevision) : this.#newestRevision,
+      revision: mayLackEvents ? Math.min(watcher.sentRevision, this.#newestRevision) : this.#newestRevision,
       canceled: true,
       ...(cancelReason === undefined ? {} : { cancelReason }),
     });
   }
 
-  #forget({ number, large }: ClientWatcher): void {
+  #forget({ number, largeRevision: large }: ClientWatcher): void {
     this.#byNumber.delete(number);
     if (large === undefined || large.isComplete) return;
     large.release();
@@ -516,7 +516,7 @@ export class WatchStream {
     if (delivery === this.#lastDelivery && this.#deliveries.size > 0) return;
     this.#lastDelivery = delivery;
     const { authVersion } = origin;
-    const knowsAuthState = this.dependencies.watchable?.knows(authVersion) === true;
+    const knowsAuthState = this.dependencies.watchable?.knowsAuthVersion(authVersion) === true;
     const schedulerWait =
       items.length === 0
         ? undefined
@@ -527,7 +527,7 @@ export class WatchStream {
 
   #deliver(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
     this.#origin = { ...origin, memberId: this.dependencies.answerAs() ?? origin.memberId };
-    if (items.length > 0) this.dependencies.newest.record(this.#connection.revision);
+    if (items.length > 0) this.dependencies.newestSeen.record(this.#connection.revision);
     for (const item of items) this.#handleItem(item);
     const next = items.findLast((item) => item.kind === "events")?.next;
     this.#unwrittenRevisions.push(next === undefined ? this.#connection.revision : next - 1);
@@ -544,7 +544,7 @@ export class WatchStream {
     switch (item.kind) {
       case "created":
         watcher.createdAtRevision = item.revision;
-        watcher.reached = (item.next - 1) as Revision;
+        watcher.sentRevision = (item.next - 1) as Revision;
         this.#trackExpectedMemory(-estimateWatcherBytes(watcher.spec.range));
         watcher.span?.end(undefined, item.revision);
         watcher.span = undefined;
@@ -594,12 +594,12 @@ export class WatchStream {
       const watcher = this.#byNumber.get(number);
       if (watcher === undefined) continue; // it was cancelled
       watcher.isActive = true;
-      if (nextSub !== undefined || watcher.large?.isComplete === false) this.#handlePart(watcher, item);
+      if (nextSub !== undefined || watcher.largeRevision?.isComplete === false) this.#handlePart(watcher, item);
       else if (watcher.fragment) this.#respondInFragments(watcher, revision, events);
       else if (watchers.length === 1 && events.length === 1)
         this.#respondWithEvent(watcher, revision, events[0]!);
       else idBytes.push((watcher.idBytes ??= copyEncodedId(watcher.watchId)));
-      watcher.reached = revision;
+      watcher.sentRevision = revision;
     }
     if (idBytes.length === 0) return;
     const sharedBody = encodeSharedResponse(this.#origin, revision, events);
@@ -616,20 +616,20 @@ export class WatchStream {
     const { watchId, number } = watcher;
     const { responseBudget } = this.dependencies;
     const { responseBytesMax, flow } = this.options;
-    if (watcher.large?.isComplete !== false) {
+    if (watcher.largeRevision?.isComplete !== false) {
       const form = this.#responseFormat(watcher);
-      watcher.large = new LargeRevision({ revision: part.next, flow, form, responseBytesMax }, responseBudget);
+      watcher.largeRevision = new LargeRevision({ revision: part.next, flow, form, responseBytesMax }, responseBudget);
     }
-    const { large } = watcher;
-    const cancelReason = large.announce(part.events);
+    const { largeRevision: large } = watcher;
+    const cancelReason = large.countPart(part.events);
     if (cancelReason !== undefined) {
       this.#connection.cancel(number);
       this.#forget(watcher);
       return this.#queueResponse({
         watchId,
-        revision: watcher.reached,
+        revision: watcher.sentRevision,
         canceled: true,
-        ...quorateRefusal(definite("message-too-large", cancelReason)).fields,
+        ...quorateRefusal(definiteFailure("message-too-large", cancelReason)).fields,
       });
     }
     large.isComplete = part.nextSub === undefined;
@@ -651,7 +651,7 @@ export class WatchStream {
       (refusal) => {
         this.#awaitingMemory = undefined;
         // All streams that hold memory wait for more, so this one is ended. The client reopens it and continues with the same revision.
-        if (refusal !== undefined) return this.fail(definite("stopped"));
+        if (refusal !== undefined) return this.fail(definiteFailure("stopped"));
         this.#outputQueue.shift();
         if (part.nextSub === undefined) this.#queueCompleteRevision(entry);
         if (isAsync) this.#flush();
@@ -683,7 +683,7 @@ export class WatchStream {
         connect: this.dependencies.connect,
         arrived: () => this.#flush(),
         // A response that has begun can't be taken back. The client reopens the stream, and then learns of the compaction.
-        compacted: () => this.fail(definite("stopped")),
+        compacted: () => this.fail(definiteFailure("stopped")),
       },
     );
   }
@@ -728,7 +728,7 @@ export class WatchStream {
   }
 
   #queueResponse(response: Omit<WatchResponse, "origin">): void {
-    this.dependencies.newest.record(response.revision);
+    this.dependencies.newestSeen.record(response.revision);
     this.#outputQueue.push({ response: encodeWatchResponse({ origin: this.#origin, ...response }) });
   }
 
@@ -737,7 +737,7 @@ export class WatchStream {
     try {
       this.#write();
     } catch (error) {
-      this.fail(definite("internal", `quorate: cannot send a watch response: ${messageOf(error)}`));
+      this.fail(definiteFailure("internal", `quorate: cannot send a watch response: ${messageOf(error)}`));
     }
   }
 
@@ -758,7 +758,7 @@ export class WatchStream {
       }
       if ("shared" in next) {
         this.#isBlocked = !sink.writeShared(next.shared);
-        if (next.shared.left > 0) continue;
+        if (next.shared.remaining > 0) continue;
       }
       this.#outputQueue.shift();
       if ("consumed" in next) {
@@ -793,7 +793,7 @@ function queuedRequestBytes(request: WatchRequest): number {
 
 /** Formats a cancel reason as a Go client prints the error. Go clients log in again when they find etcd's complete text. */
 function formatCancelReason(refusal: FailureCode): string {
-  return goErrorText(toClientStatus(definite(refusal)));
+  return goErrorText(toClientStatus(definiteFailure(refusal)));
 }
 
 function release({ sent, timer }: { readonly sent: LargeRevision; readonly timer: Timer }): void {

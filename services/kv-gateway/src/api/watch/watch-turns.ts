@@ -2,7 +2,7 @@ import type { Scheduler } from "@quorate/base";
 import { FairScheduler } from "@quorate/fair";
 import type { FlowKey } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
-import type { Wait } from "./waiting-line";
+import type { CancelableWait } from "./waiting-line";
 
 /** The work, in bytes, that each scheduler does in one turn of the event loop. A put needs several turns, so each must be short. */
 const COST_PER_TURN = { requests: 128 * 1024, deliveries: 256 * 1024 };
@@ -26,7 +26,7 @@ export function createWatchSchedulers(scheduler: Scheduler): WatchSchedulers {
   };
 }
 
-export function waitForScheduler(scheduler: FairScheduler, flow: FlowKey, cost: number): Wait {
+export function waitForScheduler(scheduler: FairScheduler, flow: FlowKey, cost: number): CancelableWait {
   return (run) => scheduler.add(flow, { cost, run });
 }
 

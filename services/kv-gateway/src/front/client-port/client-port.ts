@@ -20,12 +20,12 @@ export interface ClientPortOptions {
 }
 
 /** Serves a connection. Gets a paused socket with all bytes from the first one on, and must handle its errors. */
-export type ConnectionTaker = (socket: Socket, isEncrypted: boolean) => void;
+export type SocketHandler = (socket: Socket, isEncrypted: boolean) => void;
 
 /** The servers for each protocol. */
 export interface ProtocolServers {
-  readonly http1: ConnectionTaker;
-  readonly http2: ConnectionTaker;
+  readonly http1: SocketHandler;
+  readonly http2: SocketHandler;
   /** Logs refused clients and replaced certificates. */
   readonly logger?: Pick<Logger, "info" | "warn">;
 }
@@ -52,7 +52,7 @@ export class ClientPort implements AsyncDisposable {
 
   private constructor(
     options: ClientPortOptions,
-    private readonly takers: ProtocolServers,
+    private readonly servers: ProtocolServers,
   ) {
     this.#url = options.url;
     this.#sniffMs = options.sniffMs ?? SNIFF_MS;
@@ -63,7 +63,7 @@ export class ClientPort implements AsyncDisposable {
       new TlsTermination(options.tls, {
         now: () => performance.now(),
         opened: (socket) => this.#sniff(socket, true),
-        ...(takers.logger !== undefined && { logger: takers.logger }),
+        ...(servers.logger !== undefined && { logger: servers.logger }),
       });
     // Half-open: an HTTP/1 client may close its side after the request, and still read the response.
     // `noDelay`, as in Node's HTTP server, sends small responses at once.
@@ -106,14 +106,14 @@ export class ClientPort implements AsyncDisposable {
 
   #dispatch(socket: Socket, protocol: SniffedProtocol, isEncrypted: boolean): void {
     if (protocol === "tls") {
-      if (this.#tls !== undefined && !isEncrypted) this.#tls.take(socket);
+      if (this.#tls !== undefined && !isEncrypted) this.#tls.accept(socket);
       else refuse(socket); // TLS clients report this at once
       return;
     }
     if (!isEncrypted && !this.#acceptsPlain) return refuse(socket, protocol === "http1" ? PLAINTEXT_ON_TLS_RESPONSE : "");
     // An HTTP/2 client that has closed its side is gone.
     if (protocol === "http2") socket.allowHalfOpen = false;
-    this.takers[protocol](socket, isEncrypted);
+    this.servers[protocol](socket, isEncrypted);
   }
 
   #sniff(socket: Socket, isEncrypted: boolean, isRefused = false): void {
@@ -125,7 +125,7 @@ export class ClientPort implements AsyncDisposable {
       this.#limits?.endPending(socket);
     };
     const sniffTimer = startTimer(this.#sniffMs, () => {
-      this.#limits?.tooLate();
+      this.#limits?.countFirstBytesTimeout();
       drop();
     });
     this.#sniffing.add(socket);

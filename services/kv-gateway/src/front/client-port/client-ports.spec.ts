@@ -49,8 +49,8 @@ describe("ClientPorts", () => {
       },
       {
         api: {
-          everything: says("api"),
-          pages: says("pages"),
+          fullHandler: says("api"),
+          monitoringHandler: says("pages"),
           liveChecks: [],
           metrics: (done) => done(""),
           stop: () => undefined,
@@ -105,7 +105,7 @@ describe("ClientPorts", () => {
       response.body.resume();
       return response.status;
     };
-    for (const url of [...urls.client, ...urls.page, ...urls.metrics])
+    for (const url of [...urls.client, ...urls.webUi, ...urls.metrics])
       for (const [origin, status] of [
         ["https://other", 403],
         ["https://own", 200],

@@ -18,8 +18,8 @@ import type { Logger } from "@quorate/telemetry";
 import type { TlsOptions } from "@quorate/tls";
 import { type GrpcServerDependencies, type GrpcServerOptions, GrpcServer } from "../grpc/server";
 import type { HttpApi } from "../http/http-api";
-import { withLivePage } from "../http/live-page";
-import type { PageCode } from "../http/page-code";
+import { serveWebUi } from "../http/live-page";
+import type { WebUiCode } from "../http/page-code";
 import { ConnectionLimits, connectionsWithinOpenFiles } from "../../middleware/limits/connection-limits";
 import type { LimitListener } from "../../middleware/limits/limit-counters";
 import { Http1Server, type Http1ServerOptions } from "../http/http1-server";
@@ -42,10 +42,10 @@ export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, Omit<A
   readonly maxConcurrentStreams: number;
 }
 
-export interface ClientPortsDependencies extends Omit<GrpcServerDependencies, "others" | "admitsPage"> {
+export interface ClientPortsDependencies extends Omit<GrpcServerDependencies, "nonGrpcHandler" | "isOriginAllowed"> {
   readonly api: HttpApi;
   /** Loads the code of the web UI. Default: no web UI is served. */
-  readonly page?: (() => PageCode | undefined) | undefined;
+  readonly loadWebUi?: (() => WebUiCode | undefined) | undefined;
   readonly logger: Logger;
   readonly limitReached: LimitListener;
 }
@@ -55,7 +55,7 @@ export interface ClientPortUrls {
   readonly client: readonly string[];
   /** The addresses for HTTP alone. */
   readonly http: readonly string[];
-  readonly page: readonly string[];
+  readonly webUi: readonly string[];
   readonly metrics: readonly string[];
 }
 
@@ -71,7 +71,7 @@ const refuseHttp: HttpHandler = (_request, response) =>
 export class ClientPorts {
   readonly #ports: ClientPort[] = [];
   readonly #servers: ClientPortServer[] = [];
-  #urls: ClientPortUrls = { client: [], http: [], page: [], metrics: [] };
+  #urls: ClientPortUrls = { client: [], http: [], webUi: [], metrics: [] };
   /** The TLS options, shared by all addresses, since `--auto-tls` may generate a certificate each time they are built. */
   #tls: TlsOptions | undefined;
   readonly #limits: ConnectionLimits;
@@ -107,7 +107,7 @@ export class ClientPorts {
       listenMetricsUrls = [],
       listenPageUrls = [],
     } = options;
-    const { api, methods, page: loadWebUi } = dependencies;
+    const { api, methods, loadWebUi } = dependencies;
     const ownUrls = [
       ...(options.advertiseClientUrls ?? []),
       ...[listenClientUrls, listenClientHttpUrls, listenPageUrls, listenMetricsUrls].flat(),
@@ -119,8 +119,8 @@ export class ClientPorts {
       corsOrigins: options.corsOrigins,
       ownUrls: [...ownUrls, ...whitelisted],
     });
-    const withWebUi = loadWebUi ? withLivePage(loadWebUi, api.everything) : api.everything;
-    const httpHandler = listenPageUrls.length === 0 ? withWebUi : api.everything;
+    const withWebUi = loadWebUi ? serveWebUi(loadWebUi, api.fullHandler) : api.fullHandler;
+    const httpHandler = listenPageUrls.length === 0 ? withWebUi : api.fullHandler;
     const http = listenClientHttpUrls.length > 0 ? refuseHttp : httpHandler;
     for (const warning of tlsWarnings(options)) dependencies.logger.warn(warning);
     const ports = new ClientPorts(options, dependencies);
@@ -128,11 +128,11 @@ export class ClientPorts {
       ports.#urls = {
         client: await ports.#open(listenClientUrls, methods, http, access),
         http: await ports.#open(listenClientHttpUrls, NO_METHODS, httpHandler, access),
-        page: await ports.#open(listenPageUrls, NO_METHODS, withWebUi, access),
+        webUi: await ports.#open(listenPageUrls, NO_METHODS, withWebUi, access),
         metrics: await ports.#open(
           listenMetricsUrls,
           NO_METHODS,
-          api.pages,
+          api.monitoringHandler,
           metricsAccess,
           ports.#metricsLimits,
         ),
@@ -179,7 +179,7 @@ export class ClientPorts {
       ...dependencies,
       methods,
       http: access.guard(http),
-      admitsPage: (headers, isEncrypted) => access.findRefusal({ headers }, isEncrypted) === undefined,
+      isOriginAllowed: (headers, isEncrypted) => access.findRefusal({ headers }, isEncrypted) === undefined,
     });
     this.#servers.push(server);
     const opened: string[] = [];
@@ -227,7 +227,7 @@ function groupByAddress(urls: readonly string[]): string[][] {
 
 export type ClientPortServerOptions = GrpcServerOptions & Http1ServerOptions;
 
-export interface ClientPortServerDependencies extends Omit<GrpcServerDependencies, "others"> {
+export interface ClientPortServerDependencies extends Omit<GrpcServerDependencies, "nonGrpcHandler"> {
   /** Handles every request that isn't a gRPC call. */
   readonly http: ConnectionHandler;
 }
@@ -241,7 +241,7 @@ export class ClientPortServer implements ProtocolServers, AsyncDisposable {
   constructor(options: ClientPortServerOptions, { http, ...dependencies }: ClientPortServerDependencies) {
     this.#slowReaders = dependencies.slowReaders;
     this.#http1 = new Http1Server(options, http, dependencies.limitReached);
-    this.#http2 = new GrpcServer(options, { ...dependencies, others: serveOverHttp2(http) });
+    this.#http2 = new GrpcServer(options, { ...dependencies, nonGrpcHandler: serveOverHttp2(http) });
   }
 
   readonly http1 = (socket: Socket): void => {
@@ -253,10 +253,10 @@ export class ClientPortServer implements ProtocolServers, AsyncDisposable {
         return socket.bytesWritten - socket.writableLength;
       },
     });
-    this.#http1.take(socket);
+    this.#http1.accept(socket);
   };
 
-  readonly http2 = (socket: Socket, isEncrypted: boolean): void => this.#http2.take(socket, isEncrypted);
+  readonly http2 = (socket: Socket, isEncrypted: boolean): void => this.#http2.accept(socket, isEncrypted);
 
   /** Takes no more requests, waits up to `graceMs` for running ones, then closes all connections. Idempotent. */
   async stop(graceMs: number): Promise<void> {

@@ -13,17 +13,17 @@ import {
   firstValue,
 } from "@quorate/grpc";
 import {
-  FIRST_BYTES,
-  RETRY_MS,
+  INITIAL_WINDOW_BYTES,
+  RETRY_AFTER_MS,
   type IncompleteRequest,
   type IncompleteRequests,
   type LargeRequest,
   type LargeRequests,
 } from "@quorate/memory";
-import { hostOf, flowOfSender, type Sender, operationNamed } from "@quorate/protocol";
+import { hostOf, flowOfSender, type Sender, findOperation } from "@quorate/protocol";
 import { parseAuthorization } from "@quorate/tokens";
 import {
-  definite,
+  definiteFailure,
   type RequestFailure,
   grpcStatusOf,
   toFailureIdentity,
@@ -48,7 +48,7 @@ export interface GrpcCallDependencies {
   readonly meter: CallMeter;
   readonly failed: FailureListener;
   /** Limits the memory and time of partly received messages. Default: no limit. */
-  readonly incomplete?: IncompleteRequests | undefined;
+  readonly incompleteRequests?: IncompleteRequests | undefined;
   /** The admission queue for large messages. Set if they must wait for memory. */
   readonly largeRequests?: LargeRequests | undefined;
   /** The client under which a large message is queued. A token's user is known only after the message has arrived. */
@@ -58,7 +58,7 @@ export interface GrpcCallDependencies {
 /** Receives the messages of a caller. */
 export interface GrpcCallHandler {
   /** True if the handler buffers its message until the end of the requests. The message counts as incomplete until then. */
-  readonly keepsMessage?: boolean;
+  readonly buffersMessage?: boolean;
   receive(message: Uint8Array): void;
   endOfRequests(): void;
   /** The caller disconnected, or its deadline passed. Nothing may be sent any more. */
@@ -106,14 +106,14 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     const { stream, headers } = this.dependencies;
     const encoding = String(headers["grpc-encoding"] ?? "");
     const fault = encodingFault(encoding);
-    if (fault !== undefined) return this.#abort(definite(fault.code, fault.detail));
+    if (fault !== undefined) return this.#abort(definiteFailure(fault.code, fault.detail));
     const reader = new MessageReader(encoding, this.options.messageBytesMax);
     let bufferedBytes = 0;
     stream.on("data", (chunk: Buffer) => {
       reader.push(chunk);
       for (let next = this.#open && reader.next(); next; next = this.#open && reader.next()) {
-        if (!(next instanceof Uint8Array)) return this.#abort(definite(next.code, next.detail));
-        if (handler.keepsMessage === true && next.length >= COUNTED_BYTES_MIN) bufferedBytes = next.length;
+        if (!(next instanceof Uint8Array)) return this.#abort(definiteFailure(next.code, next.detail));
+        if (handler.buffersMessage === true && next.length >= COUNTED_BYTES_MIN) bufferedBytes = next.length;
         handler.receive(next);
         // One frame may hold thousands of small messages. Those after a pause stay in the reader.
         if (this.#open && stream.isPaused && reader.isPartial) {
@@ -129,7 +129,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     stream.on("end", () => {
       if (!this.#open) return;
       if (this.#isIncomplete) this.#trackIncomplete(0);
-      if (reader.isPartial) this.#abort(definite("unreadable-message", "grpc: unexpected end of a message"));
+      if (reader.isPartial) this.#abort(definiteFailure("unreadable-message", "grpc: unexpected end of a message"));
       else handler.endOfRequests();
     });
   }
@@ -139,14 +139,14 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
   }
 
   admit(bytes: number): void {
-    this.dependencies.stream.widen(bytes);
+    this.dependencies.stream.growWindow(bytes);
   }
 
   giveUp(reason: "too-late" | "too-many"): void {
     this.#abort(
       reason === "too-many"
-        ? tooManyRequests(RETRY_MS)
-        : definite("late-message", "grpc: the rest of a message did not arrive in time"),
+        ? tooManyRequests(RETRY_AFTER_MS)
+        : definiteFailure("late-message", "grpc: the rest of a message did not arrive in time"),
     );
   }
 
@@ -180,17 +180,17 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     const { largeRequests, stream, sender = {} } = this.dependencies;
     if (
       largeRequests === undefined ||
-      bytes <= FIRST_BYTES ||
-      operationNamed(this.options.name)?.large !== "request"
+      bytes <= INITIAL_WINDOW_BYTES ||
+      findOperation(this.options.name)?.large !== "request"
     )
       return;
     stream.isWindowFrozen = true;
     this.#isLarge = true;
-    largeRequests.enter(this, bytes, flowOfSender(sender));
+    largeRequests.enqueue(this, bytes, flowOfSender(sender));
   }
 
   #trackIncomplete(bytes: number): void {
-    const { incomplete: incompleteRequests } = this.dependencies;
+    const { incompleteRequests } = this.dependencies;
     this.#isIncomplete = bytes > 0;
     if (bytes > 0) incompleteRequests?.track(this, bytes);
     else incompleteRequests?.release(this);
@@ -215,7 +215,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
   }
 
   #onDeadline(): void {
-    if (this.#open) this.#abort(definite("deadline-exceeded"));
+    if (this.#open) this.#abort(definiteFailure("deadline-exceeded"));
   }
 
   #onDisconnect(): void {
@@ -227,7 +227,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
   #close(code: number): void {
     this.#open = false;
     if (this.#isIncomplete) this.#trackIncomplete(0);
-    if (this.#isLarge) this.dependencies.largeRequests?.leave(this);
+    if (this.#isLarge) this.dependencies.largeRequests?.release(this);
     this.#deadline?.cancel();
     this.dependencies.meter.end(this.#startedAt, code);
   }

@@ -6,7 +6,7 @@ import { CallMeters } from "../../middleware/metrics/call-meters";
 import { testPort } from "../../../testing/test-port";
 import { refuseRequest } from "../../../testing/grpc-server";
 import { GrpcServer } from "./server";
-import { framed } from "@quorate/grpc";
+import { frameMessage } from "@quorate/grpc";
 import { MetricRegistry } from "@quorate/telemetry";
 
 const PATH = "/etcdserverpb.KV/Put";
@@ -35,11 +35,11 @@ describe("a gRPC call whose message is incomplete", () => {
         clock: time,
         meters: new CallMeters({ registry: new MetricRegistry(), clock: time }),
         failed: () => undefined,
-        others: refuseRequest,
-        incomplete,
+        nonGrpcHandler: refuseRequest,
+        incompleteRequests: incomplete,
       },
     );
-    port = await testPort({ http2: (socket) => server.take(socket) });
+    port = await testPort({ http2: (socket) => server.accept(socket) });
     session = connect(port.url);
   });
 
@@ -54,7 +54,7 @@ describe("a gRPC call whose message is incomplete", () => {
     bytes: number,
     length = 900,
   ): Promise<{ readonly status: Promise<unknown>; end(): void }> {
-    const message = framed(new Uint8Array(length));
+    const message = frameMessage(new Uint8Array(length));
     const stream = session.request({ ":method": "POST", ":path": PATH, "content-type": "application/grpc" });
     const status = new Promise((resolve) => {
       for (const event of ["response", "trailers"])

@@ -1,11 +1,11 @@
 import { once } from "node:events";
 import { connect, constants, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 import { buffer } from "node:stream/consumers";
-import { lendMemory } from "@quorate/base";
+import { recycleOnRelease } from "@quorate/base";
 import type { ClientPort } from "../client-port/client-port";
 import { grpcServer } from "../../../testing/grpc-server";
 import { testPort } from "../../../testing/test-port";
-import { framed } from "@quorate/grpc";
+import { frameMessage } from "@quorate/grpc";
 import type { GrpcServer } from "./server";
 
 const PATH = "/etcdserverpb.KV/Range";
@@ -25,20 +25,20 @@ describe("a large response in lent memory", () => {
           const bytes = new Uint8Array(RESPONSE_BYTES).fill(7);
           isReturned = false;
           returned = new Promise((resolve) =>
-            lendMemory(bytes, (memory) => {
+            recycleOnRelease(bytes, (memory) => {
               new Uint8Array(memory).fill(0xdd);
               isReturned = true;
               resolve();
             }),
           );
-          const hold = { keep: () => undefined, release: () => undefined };
+          const hold = { retain: () => undefined, release: () => undefined };
           done({ kind: "ok", bytes, memoryHandle: hold });
           return undefined;
         },
       },
       streams: {},
     });
-    port = await testPort({ http2: (socket) => server.take(socket) });
+    port = await testPort({ http2: (socket) => server.accept(socket) });
     session = connect(port.url);
   });
 
@@ -50,7 +50,7 @@ describe("a large response in lent memory", () => {
 
   function call(): ClientHttp2Stream {
     const stream = session.request({ ":method": "POST", ":path": PATH, "content-type": "application/grpc" });
-    stream.end(framed(new Uint8Array(1)));
+    stream.end(frameMessage(new Uint8Array(1)));
     return stream;
   }
 
@@ -59,7 +59,7 @@ describe("a large response in lent memory", () => {
     await once(stream, "response");
     expect(isReturned).toBe(false); // the client's window is smaller than the response
     const response = await buffer(stream);
-    expect(response.equals(framed(new Uint8Array(RESPONSE_BYTES).fill(7)))).toBe(true);
+    expect(response.equals(frameMessage(new Uint8Array(RESPONSE_BYTES).fill(7)))).toBe(true);
     await returned;
   });
 

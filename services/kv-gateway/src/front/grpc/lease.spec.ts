@@ -27,7 +27,7 @@ describe("LeaseKeepAlive over gRPC", () => {
       unary: {},
       streams: { "etcdserverpb.Lease/LeaseKeepAlive": streams.open },
     });
-    port = await testPort({ http2: (socket) => server.take(socket) });
+    port = await testPort({ http2: (socket) => server.accept(socket) });
     client = new Client(`127.0.0.1:${port.port}`, credentials.createInsecure());
     const known = new Promise<void>((resolve) => void gateway.tracker.onChange(resolve));
     nodes[0].leads(5);

@@ -1,7 +1,7 @@
-import { returnWhenSent, type ChunkPool } from "@quorate/base";
-import { type Http2Stream, MessageWriter, framed, createPrefix } from "@quorate/grpc";
+import { releaseWhenSent, type ChunkPool } from "@quorate/base";
+import { type Http2Stream, MessageWriter, frameMessage, createPrefix } from "@quorate/grpc";
 import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
-import { definite } from "../../call/request-failure";
+import { definiteFailure } from "../../call/request-failure";
 import type { StreamMethod, StreamSink } from "../../call/stream-method";
 import type { PartFetcher } from "../../call/answer-parts";
 import { type GrpcCall, SEND_BYTES_MAX } from "./call";
@@ -16,27 +16,27 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
     let pending: Abandonable | undefined;
     let parts: PartFetcher | undefined;
     call.read({
-      keepsMessage: true,
+      buffersMessage: true,
       receive: (message) => {
         if (request === undefined) request = message;
-        else call.end(definite("unreadable-message", "grpc: more than one message for a unary call"));
+        else call.end(definiteFailure("unreadable-message", "grpc: more than one message for a unary call"));
       },
       endOfRequests: () => {
         if (request === undefined)
-          return call.end(definite("unreadable-message", "grpc: no message was sent"));
+          return call.end(definiteFailure("unreadable-message", "grpc: no message was sent"));
         pending = method(request, context, (outcome) => {
           if (outcome.kind === "failed") return call.end(outcome.failure);
           const { bytes, chunks, memoryHandle } = outcome;
           parts = outcome.parts;
           if (!call.isOpen) return parts?.close(); // the client has left while its response waited for memory
           // A large response is sent without a copy. It counts as memory in use until the client has it.
-          memoryHandle?.keep();
+          memoryHandle?.retain();
           if (memoryHandle !== undefined) stream.once("close", () => memoryHandle.release());
           if (parts !== undefined) return sendInParts(call, stream, bytes, parts);
-          if (memoryHandle === undefined) return call.end(undefined, framed(bytes));
+          if (memoryHandle === undefined) return call.end(undefined, frameMessage(bytes));
           call.begin();
           stream.write(createPrefix(bytes.length + (chunks?.length ?? 0)));
-          for (const chunk of [bytes, ...(chunks?.pieces ?? [])]) stream.write(chunk, returnWhenSent(chunk));
+          for (const chunk of [bytes, ...(chunks?.pieces ?? [])]) stream.write(chunk, releaseWhenSent(chunk));
           call.end();
         });
       },
@@ -62,10 +62,10 @@ function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, pa
         const length = headerCopy.length + part.totalBytes;
         if (length > SEND_BYTES_MAX) {
           parts.close();
-          if (!parts.isOfWrite) return call.end(definite("answer-too-large"));
+          if (!parts.isOfWrite) return call.end(definiteFailure("answer-too-large"));
           // The text is grpc-go's. Only old cluster versions allow writes with such responses.
           const text = `grpc: trying to send message larger than max (${length} vs. ${SEND_BYTES_MAX})`;
-          return call.end(definite("message-too-large", text));
+          return call.end(definiteFailure("message-too-large", text));
         }
         begun = true;
         call.begin();

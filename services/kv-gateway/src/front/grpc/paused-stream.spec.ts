@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
-import { framed } from "@quorate/grpc";
+import { frameMessage } from "@quorate/grpc";
 import type { StreamMethod, StreamSink } from "../../call/stream-method";
 import { grpcServer } from "../../../testing/grpc-server";
 import { testPort } from "../../../testing/test-port";
@@ -23,14 +23,14 @@ describe("a gRPC stream that its method has paused", () => {
     });
     await using cleanUp = new AsyncDisposableStack();
     const server = cleanUp.use(grpcServer({ unary: {}, streams: { [NAME]: pauseAfterEach } }));
-    const port = await testPort({ http2: (socket) => server.take(socket) });
+    const port = await testPort({ http2: (socket) => server.accept(socket) });
     cleanUp.defer(() => void port.stop());
     const session = cleanUp.adopt(connect(port.url), (open) => open.destroy());
     await once(session, "connect");
     session
       .request({ ":method": "POST", ":path": `/${NAME}`, "content-type": "application/grpc" })
       .on("error", () => undefined)
-      .end(Buffer.concat([1, 2, 3].map((number) => framed(Uint8Array.of(number)))));
+      .end(Buffer.concat([1, 2, 3].map((number) => frameMessage(Uint8Array.of(number)))));
     const sink = await first.promise;
     await new Promise((resolve) => session.ping(resolve));
 

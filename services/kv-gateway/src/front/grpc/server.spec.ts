@@ -10,7 +10,7 @@ import { testPort } from "../../../testing/test-port";
 import { grpcServer } from "../../../testing/grpc-server";
 import { resetCall, HTTP2_PREFACE } from "../../../../../libs/grpc/testing/http2-frames";
 import { testMethods } from "../../../testing/test-methods";
-import { framed } from "@quorate/grpc";
+import { frameMessage } from "@quorate/grpc";
 import { etcdserverpb, grpc as grpcMessages, messageToJson } from "@quorate/protocol";
 import type { GrpcServer } from "./server";
 
@@ -39,7 +39,7 @@ describe("GrpcServer", () => {
     const { gateway, nodes } = parts;
     const failed = (method: string): void => void failures.push(method);
     server = grpcServer(testMethods(gateway), failed);
-    port = await testPort({ http2: (socket) => server.take(socket) });
+    port = await testPort({ http2: (socket) => server.accept(socket) });
     client = new Client(`127.0.0.1:${port.port}`, credentials.createInsecure());
     const known = new Promise<void>((resolve) => void gateway.tracker.onChange(resolve));
     nodes[0].leads(5);
@@ -253,7 +253,7 @@ describe("GrpcServer", () => {
       raftIndex: "11",
       raftAppliedIndex: "10",
     });
-    parts.nodes[0].tellsStatus = false;
+    parts.nodes[0].respondsToStatus = false;
     expect((await errorOf("/etcdserverpb.Maintenance/Status", new Uint8Array(0))).code).toBe(14);
   });
 
@@ -282,7 +282,7 @@ describe("GrpcServer", () => {
 
   it("lists the members as the leader knows them if the home member does not answer", async () => {
     const { gateway, nodes } = parts;
-    nodes[0].tellsStatus = false;
+    nodes[0].respondsToStatus = false;
     for (const [at, term] of [
       [2, 6],
       [1, 7],
@@ -362,7 +362,7 @@ describe("GrpcServer", () => {
       "content-type": "application/grpc+proto",
       "grpc-timeout": "20m",
     });
-    stream.end(framed(put));
+    stream.end(frameMessage(put));
     const [headers] = (await once(stream, "response")) as [Record<string, unknown>];
     expect(headers).toMatchObject({ "grpc-status": "4", "grpc-message": "context deadline exceeded" });
     session.destroy();
@@ -379,7 +379,7 @@ describe("GrpcServer", () => {
       "content-type": "application/grpc",
       ...headers,
     });
-    const message = framed(put);
+    const message = frameMessage(put);
     message[0] = flag;
     stream.end(message);
     const [response] = (await once(stream, "response")) as [Record<string, unknown>];

@@ -1,7 +1,7 @@
 import type { TLSSocket } from "node:tls";
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Duplex } from "node:stream";
-import { FIRST_BYTES, HEADERS_MS, type IncompleteRequests, type LargeRequests } from "@quorate/memory";
+import { INITIAL_WINDOW_BYTES, HEADERS_TIMEOUT_MS, type IncompleteRequests, type LargeRequests } from "@quorate/memory";
 import { commonNameOf } from "@quorate/tls";
 import { ChunkPool, startTimer, type Clock } from "@quorate/base";
 import {
@@ -18,7 +18,7 @@ import {
 import { formatAddress, type ClientOrigin, type RemoteEnd } from "../../call/client-origin";
 import type { ApiMethods } from "../../operations/methods";
 import {
-  definite,
+  definiteFailure,
   type RequestFailure,
   grpcStatusOf,
   toFailureIdentity,
@@ -47,7 +47,7 @@ export interface GrpcServerOptions {
  * @param isEncrypted Whether its connection uses TLS.
  * @param address The address of the client, as `formatAddress` returns it.
  */
-export type OtherRequest = (
+export type NonGrpcHandler = (
   stream: Http2Stream,
   headers: IncomingHttpHeaders,
   isEncrypted: boolean,
@@ -59,14 +59,14 @@ export interface GrpcServerDependencies {
   readonly clock: Clock;
   readonly meters: CallMeters;
   readonly failed: FailureListener;
-  readonly others: OtherRequest;
+  readonly nonGrpcHandler: NonGrpcHandler;
   /** Checks the `Origin` of a call, which gRPC-web calls have. If it returns false, the call goes to `nonGrpcHandler`, which refuses it. */
-  readonly admitsPage?: (headers: IncomingHttpHeaders, isEncrypted: boolean) => boolean;
+  readonly isOriginAllowed?: (headers: IncomingHttpHeaders, isEncrypted: boolean) => boolean;
   /** Called when a client reaches a limit. */
   readonly limitReached?: LimitListener;
   /** Is called with an unexpected exception, which ends its connection. See `FirstChecks`. */
-  readonly metBug?: (error: unknown) => void;
-  readonly incomplete?: IncompleteRequests;
+  readonly onBug?: (error: unknown) => void;
+  readonly incompleteRequests?: IncompleteRequests;
   readonly slowReaders?: SlowReaders;
   readonly largeRequests?: LargeRequests | undefined;
 }
@@ -112,14 +112,14 @@ export class GrpcServer implements AsyncDisposable {
   }
 
   /** Serves a connection, and owns it from now on. */
-  take(socket: Duplex, isEncrypted = false): void {
+  accept(socket: Duplex, isEncrypted = false): void {
     const { clock } = this.dependencies;
     const options = {
-      streamWindowBytes: this.dependencies.largeRequests === undefined ? STREAM_WINDOW_BYTES : FIRST_BYTES,
+      streamWindowBytes: this.dependencies.largeRequests === undefined ? STREAM_WINDOW_BYTES : INITIAL_WINDOW_BYTES,
       connectionWindowBytes: CONNECTION_WINDOW_BYTES,
       resets: RESET_RATE_LIMIT,
       streamsMax: (this.options.streamsMax ?? STREAMS_MAX) || STREAMS_UNLIMITED,
-      headersMs: HEADERS_MS,
+      headersMs: HEADERS_TIMEOUT_MS,
     };
     const session = new Http2Connection(options, { socket, clock, chunks: this.#chunks });
     const certifiedName = this.options.clientCertAuth === true ? certifiedNameOf(socket) : undefined;
@@ -155,7 +155,7 @@ export class GrpcServer implements AsyncDisposable {
     address: string,
   ): void {
     const client: ClientOrigin = { protocol: "grpc", address };
-    const { clock, others: nonGrpcHandler, admitsPage: isOriginAllowed, metBug: onBug } = this.dependencies;
+    const { clock, nonGrpcHandler, isOriginAllowed, onBug } = this.dependencies;
     this.#sessions.add(session);
     this.dependencies.slowReaders?.add(session, session);
     keepAlive(session, this.options.keepalive ?? KEEPALIVE, clock, isEncrypted);
@@ -180,8 +180,8 @@ export class GrpcServer implements AsyncDisposable {
     const method = this.#methods.get(path);
     if (method === undefined) return refuseCall(stream, this.#unimplemented(path));
     const context = parseGrpcContext(headers);
-    if (typeof context === "string") return refuseCall(stream, definite("unreadable-message", context));
-    const { failed, incomplete: incompleteRequests, largeRequests } = this.dependencies;
+    if (typeof context === "string") return refuseCall(stream, definiteFailure("unreadable-message", context));
+    const { failed, incompleteRequests, largeRequests } = this.dependencies;
     const { name, meter } = method;
     const call = new GrpcCall(
       { name, timeoutMs: context.timeoutMs, messageBytesMax: this.options.messageBytesMax },
@@ -190,7 +190,7 @@ export class GrpcServer implements AsyncDisposable {
         headers,
         meter,
         failed,
-        incomplete: incompleteRequests,
+        incompleteRequests,
         largeRequests,
         sender: { certifiedName, address: client.address },
       },
@@ -213,7 +213,7 @@ export class GrpcServer implements AsyncDisposable {
     const [, service = "", method = ""] = path.split("/");
     const isKnown = [...this.#methods.keys()].some((known) => known.startsWith(`/${service}/`));
     const text = isKnown ? `unknown method ${method} for service ${service}` : `unknown service ${service}`;
-    return definite("unimplemented", text);
+    return definiteFailure("unimplemented", text);
   }
 }
 

@@ -1,12 +1,12 @@
 import {
   sendResponse,
   sendJson,
-  healthPage,
-  pageHandler,
-  probePages,
+  healthRoute,
+  createGetRouter,
+  probeRoutes,
   type HealthCheck,
   type HttpHandler,
-  type StopNotice,
+  type ShutdownState,
 } from "@quorate/http-server";
 import type { IncompleteRequests, LargeRequests } from "@quorate/memory";
 import { METRICS_CONTENT_TYPE, type MetricRegistry, type MetricSource } from "@quorate/telemetry";
@@ -17,7 +17,7 @@ import type { ApiMethods } from "../../operations/methods";
 import type { Gateway } from "../../gateway";
 import type { FailureListener } from "../../call/request-failure";
 import { clusterWideAlarms } from "../../monitoring/cluster-alarms";
-import { HealthChecks, type MemberLife } from "../../monitoring/health-checks";
+import { HealthChecks, type MemberLiveness } from "../../monitoring/health-checks";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import { GatewayMetrics } from "../../monitoring/gateway-metrics";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../../version";
@@ -43,13 +43,13 @@ export interface HttpApiDependencies {
   readonly failed: FailureListener;
   readonly methods: ApiMethods;
   readonly transport: Pick<Transport, "status">;
-  readonly stopNotice: StopNotice;
+  readonly stopNotice: ShutdownState;
   /** Further checks for `/readyz`, of the member that runs in this process. */
   readonly memberChecks?: readonly HealthCheck[];
-  readonly memberLife?: MemberLife;
+  readonly memberLiveness?: MemberLiveness;
   readonly watchCheck?: HealthCheck;
   readonly clusterCheck?: HealthCheck;
-  readonly incomplete: IncompleteRequests;
+  readonly incompleteRequests: IncompleteRequests;
   readonly largeRequests?: LargeRequests;
 }
 
@@ -71,9 +71,9 @@ const WITNESS_WARNINGS: Readonly<Record<string, string | undefined>> = {
 
 export interface HttpApi {
   /** Serves etcd's JSON paths and all monitoring endpoints. */
-  readonly everything: HttpHandler;
+  readonly fullHandler: HttpHandler;
   /** Serves only the metrics, health and version endpoints, for `--listen-metrics-urls`. */
-  readonly pages: HttpHandler;
+  readonly monitoringHandler: HttpHandler;
   /** All metrics, for the collector that the operator has configured. */
   readonly metrics: MetricSource;
   /** The checks of `/livez`. */
@@ -84,13 +84,13 @@ export interface HttpApi {
 
 /** Builds what is served over HTTP: etcd's JSON paths, health, version and metrics. */
 export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependencies): HttpApi {
-  const { gateway, registry, meters, failed, methods, incomplete: incompleteRequests } = dependencies;
+  const { gateway, registry, meters, failed, methods, incompleteRequests } = dependencies;
   const { messageBytesMax } = options;
 
   const checks = new HealthChecks({
     transport: dependencies.transport,
     stopNotice: dependencies.stopNotice,
-    memberLife: dependencies.memberLife,
+    memberLiveness: dependencies.memberLiveness,
     watchCheck: dependencies.watchCheck,
     clusterCheck: dependencies.clusterCheck,
     range: gateway.kv.range,
@@ -118,11 +118,11 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
   const pages = new Map([
     ["/version", versionPage],
     ["/metrics", metricsPage(metrics, options.metricsWithNames === true ? namedMetrics : namedMetricsIfAuthOff)],
-    healthPage(registry, (query, done) =>
-      checks.overall(query.getAll("exclude"), query.get("serializable") === "true", done),
+    healthRoute(registry, (query, done) =>
+      checks.checkHealth(query.getAll("exclude"), query.get("serializable") === "true", done),
     ),
-    ...probePages("livez", checks.livez, registry),
-    ...probePages("readyz", [...checks.readyz, ...(dependencies.memberChecks ?? [])], registry),
+    ...probeRoutes("livez", checks.livez, registry),
+    ...probeRoutes("readyz", [...checks.readyz, ...(dependencies.memberChecks ?? [])], registry),
   ]);
   const clientPages = new Map([...pages, ["/metrics", metricsPage(metrics, namedMetricsIfAuthOff)]]);
   const rpcs = rpcRoutes(methods, {
@@ -131,13 +131,13 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     bodyBytesMax: BODY_BYTES_PER_MESSAGE_BYTE * messageBytesMax,
     messageBytesMax,
     entriesMax: gateway.entriesMax,
-    incomplete: incompleteRequests,
+    incompleteRequests,
     largeRequests: dependencies.largeRequests,
   });
   return {
-    everything:
-      options.servesJson === false ? pageHandler(clientPages) : apiHandler(rpcs.handlers, clientPages),
-    pages: pageHandler(pages),
+    fullHandler:
+      options.servesJson === false ? createGetRouter(clientPages) : apiHandler(rpcs.handlers, clientPages),
+    monitoringHandler: createGetRouter(pages),
     metrics: (done) => metrics.collect((text) => done(text + namedMetrics())),
     liveChecks: checks.livez,
     stop: () => rpcs.stop(),

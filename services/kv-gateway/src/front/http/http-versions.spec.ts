@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { setImmediate as turn } from "node:timers/promises";
 import { testCertificate, testKey } from "@quorate/testing";
 import { utf8 } from "@quorate/base";
-import { framed } from "@quorate/grpc";
+import { frameMessage } from "@quorate/grpc";
 import { etcdserverpb } from "@quorate/protocol";
 import { FakeStreams } from "../../../testing/fake-stream";
 import { TestHttpApi } from "../../../testing/test-http-api";
@@ -74,7 +74,7 @@ describe.each([
       status: 200,
       text: expect.stringContaining('"revision":"2"') as unknown,
     });
-    expect((await client.send("POST", "/v3beta/kv/put", put, { expect: "100-continue" })).status).toBe(200);
+    expect((await client.send("POST", "/v3beta/kv/put", put, { reservePending: "100-continue" })).status).toBe(200);
     const large = JSON.stringify({ key: "aw==", value: "A".repeat(2_000_000) });
     expect((await client.send("POST", "/v3/kv/put", large)).status).toBe(200);
     expect(
@@ -128,7 +128,7 @@ describe.each([
 
   it("passes gRPC calls to gRPC", async () => {
     const path = "/etcdserverpb.KV/Put";
-    const body = framed(etcdserverpb.PutRequest.encode({ key: utf8("k") }).finish());
+    const body = frameMessage(etcdserverpb.PutRequest.encode({ key: utf8("k") }).finish());
     const response = await client.send("POST", path, body, { "content-type": "application/grpc+proto" });
     expect([response.status, response.headers["content-type"]]).toEqual(
       version === "HTTP/2" ? [200, "application/grpc"] : [404, "text/plain; charset=utf-8"],

@@ -3,11 +3,11 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { startTimer } from "@quorate/base";
 import { createHttp1Server, type ConnectionHandler } from "@quorate/http-server";
-import { HEADERS_MS } from "@quorate/memory";
+import { HEADERS_TIMEOUT_MS } from "@quorate/memory";
 import type { ClientLimit, LimitListener } from "../../middleware/limits/limit-counters";
 
 export interface Http1ServerOptions {
-  /** How long the headers of a request may take, in milliseconds. Default {@link HEADERS_MS}. */
+  /** How long the headers of a request may take, in milliseconds. Default {@link HEADERS_TIMEOUT_MS}. */
   readonly headersMs?: number;
 }
 
@@ -32,7 +32,7 @@ export class Http1Server implements AsyncDisposable {
   #checkStopped: (() => void) | undefined;
 
   constructor(
-    { headersMs = HEADERS_MS }: Http1ServerOptions,
+    { headersMs = HEADERS_TIMEOUT_MS }: Http1ServerOptions,
     private readonly handler: ConnectionHandler,
     private readonly limitReached: LimitListener = () => undefined,
   ) {
@@ -44,7 +44,7 @@ export class Http1Server implements AsyncDisposable {
   }
 
   /** Serves a connection, and owns it from now on. */
-  take(socket: Socket): void {
+  accept(socket: Socket): void {
     this.#server.emit("connection", socket);
     socket.once("end", () => closeWhenIdle(socket));
     socket.once("close", () => {

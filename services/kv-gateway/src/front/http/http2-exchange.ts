@@ -1,10 +1,10 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import type { ConnectionHandler, HttpRequest, HttpResponse } from "@quorate/http-server";
 import { ErrorCode, type Http2Stream } from "@quorate/grpc";
-import type { OtherRequest } from "../grpc/server";
+import type { NonGrpcHandler } from "../grpc/server";
 
 /** Lets `handler` answer requests over HTTP/2. */
-export function serveOverHttp2(handler: ConnectionHandler): OtherRequest {
+export function serveOverHttp2(handler: ConnectionHandler): NonGrpcHandler {
   return (stream, headers, isEncrypted, address) =>
     handler(new Http2Request(stream, headers, address), new Http2Response(stream), isEncrypted);
 }

@@ -1,4 +1,4 @@
-import { compactLast, decodeUtf8 } from "@quorate/base";
+import { compactLastChunk, decodeUtf8 } from "@quorate/base";
 
 /** The request stream isn't a sequence of JSON objects, or one of them is too large. */
 export class JsonStreamError extends Error {
@@ -57,7 +57,7 @@ export class JsonSplitter {
       }
     }
     if (this.#depth > 0) this.#buffer(new Uint8Array(chunk.subarray(start)));
-    compactLast(this.#buffered);
+    compactLastChunk(this.#buffered);
     return texts;
   }
 

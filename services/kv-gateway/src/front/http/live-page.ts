@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { utf8 } from "@quorate/base";
 import { sendResponse, requestPath, type HttpHandler, type HttpRequest } from "@quorate/http-server";
-import type { PageCode } from "./page-code";
+import type { WebUiCode } from "./page-code";
 
 const DECODER_PATH = "/web-ui-decoder.js";
 
@@ -10,7 +10,7 @@ const DECODER_PATH = "/web-ui-decoder.js";
  *
  * @param load Called at the first request of a browser, since most members never get one.
  */
-export function withLivePage(load: () => PageCode | undefined, fallback: HttpHandler): HttpHandler {
+export function serveWebUi(load: () => WebUiCode | undefined, fallback: HttpHandler): HttpHandler {
   let webUi: HttpHandler | undefined;
   return (request, response) => {
     if (!isWebUiRequest(request)) return fallback(request, response);
@@ -25,7 +25,7 @@ export function withLivePage(load: () => PageCode | undefined, fallback: HttpHan
   };
 }
 
-function createWebUiHandler({ script, style, decoder }: PageCode): HttpHandler {
+function createWebUiHandler({ script, style, decoder }: WebUiCode): HttpHandler {
   const html = utf8(`<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

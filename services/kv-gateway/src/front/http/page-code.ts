@@ -1,5 +1,5 @@
 /** The bundled code of the web UI. */
-export interface PageCode {
+export interface WebUiCode {
   readonly script: string;
   readonly style: string;
   /** The script that decodes and compares values. The web UI fetches it for the first view that shows values. */
@@ -12,7 +12,7 @@ declare const PAGE_STYLE: string;
 declare const PAGE_DECODER: string;
 
 /** Returns the bundled web UI, or `undefined` if this code runs without a bundle, as in specs. */
-export function bundledPage(): PageCode | undefined {
+export function bundledWebUi(): WebUiCode | undefined {
   return typeof PAGE_SCRIPT === "undefined"
     ? undefined
     : { script: PAGE_SCRIPT, style: PAGE_STYLE, decoder: PAGE_DECODER };

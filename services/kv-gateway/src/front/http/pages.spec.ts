@@ -115,7 +115,7 @@ describe("the pages of a gateway", () => {
   });
 
   it("are not ready after the signal to end, while requests are still served", async () => {
-    api.stopNotice.give();
+    api.stopNotice.beginShutdown();
     expect((await api.get("/readyz")).text).toMatch(
       /^\[-\]not_stopping failed: this process was asked to end$/m,
     );

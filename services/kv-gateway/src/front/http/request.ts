@@ -1,7 +1,7 @@
-import { compactLast } from "@quorate/base";
+import { compactLastChunk } from "@quorate/base";
 import type { HttpRequest, HttpResponse } from "@quorate/http-server";
 import {
-  FIRST_BYTES,
+  INITIAL_WINDOW_BYTES,
   type IncompleteRequest,
   type IncompleteRequests,
   type LargeRequest,
@@ -25,7 +25,7 @@ export interface RouteDependencies {
   readonly messageBytesMax: number;
   /** The most entries in all lists of a request. See `parseJson`. */
   readonly entriesMax?: number;
-  readonly incomplete: IncompleteRequests;
+  readonly incompleteRequests: IncompleteRequests;
   /** The admission queue for large bodies. Set if they must wait for memory. */
   readonly largeRequests?: LargeRequests | undefined;
 }
@@ -89,7 +89,7 @@ export function awaitAdmission(
 ): void {
   // A paused stream of HTTP/2 would hold up its whole connection.
   const bytes = request.socket === undefined ? 0 : Number(request.headers["content-length"]);
-  if (largeRequests === undefined || !(bytes > FIRST_BYTES && bytes <= bodyBytesMax)) return onSettled(true);
+  if (largeRequests === undefined || !(bytes > INITIAL_WINDOW_BYTES && bytes <= bodyBytesMax)) return onSettled(true);
   const settle = (isAdmitted: boolean): void => {
     onSettled(isAdmitted);
     request.resume();
@@ -102,8 +102,8 @@ export function awaitAdmission(
     giveUp: () => settle(false),
   };
   request.pause();
-  response.on("close", () => largeRequests.leave(large));
-  largeRequests.enter(large, bytes, flowOfSender({ address: formatAddress(request.socket ?? {}) }));
+  response.on("close", () => largeRequests.release(large));
+  largeRequests.enqueue(large, bytes, flowOfSender({ address: formatAddress(request.socket ?? {}) }));
 }
 
 /**
@@ -134,7 +134,7 @@ export function readBody(
     bytes += chunk.length;
     if (bytes > bytesMax) chunks.length = 0;
     else if (open) {
-      compactLast(chunks);
+      compactLastChunk(chunks);
       chunks.push(chunk);
       if (bytes !== contentLength) incompleteRequests.track(incompleteRequest, bytes);
     }

@@ -1,7 +1,7 @@
-import { pageHandler, requestPath, type HttpHandler, type HttpResponse } from "@quorate/http-server";
+import { createGetRouter, requestPath, type HttpHandler, type HttpResponse } from "@quorate/http-server";
 import { GrpcCode } from "@quorate/grpc";
-import { declaredRpcs, type DeclaredRpc, operationNamed } from "@quorate/protocol";
-import { definite } from "../../call/request-failure";
+import { declaredRpcs, type DeclaredRpc, findOperation } from "@quorate/protocol";
+import { definiteFailure } from "../../call/request-failure";
 import type { ApiMethods } from "../../operations/methods";
 import { sendError, httpStatusOf } from "./answer";
 import type { RouteDependencies } from "./request";
@@ -27,14 +27,14 @@ export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDep
   return {
     handlers: new Map(
       served.flatMap((rpc) => {
-        const handler = operationNamed(rpc.name)?.waitsForOthers
+        const handler = findOperation(rpc.name)?.waitsForOthers
           ? abortOnHalfClose(createHandler(rpc))
           : createHandler(rpc);
         return rpc.httpPaths.map((path) => [path, handler] as const);
       }),
     ),
     stop: () => {
-      for (const stream of [...openStreams]) stream.abort(definite("stopped"));
+      for (const stream of [...openStreams]) stream.abort(definiteFailure("stopped"));
     },
   };
 }
@@ -60,7 +60,7 @@ export function apiHandler(
   rpcs: ReadonlyMap<string, HttpHandler>,
   pages: ReadonlyMap<string, HttpHandler>,
 ): HttpHandler {
-  const servePage = pageHandler(pages);
+  const servePage = createGetRouter(pages);
   return (request, response) => {
     const path = normalizePath(requestPath(request));
     if (!path.startsWith("/v3/") || request.method === "OPTIONS") return servePage(request, response);

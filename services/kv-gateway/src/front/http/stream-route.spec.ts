@@ -1,5 +1,5 @@
 import { etcdserverpb } from "@quorate/protocol";
-import { definite } from "../../call/request-failure";
+import { definiteFailure } from "../../call/request-failure";
 import { FakeStreams } from "../../../testing/fake-stream";
 import { postText } from "../../../testing/http-client";
 import { TestHttpApi } from "../../../testing/test-http-api";
@@ -72,12 +72,12 @@ describe("a stream over HTTP/JSON", () => {
       details: [],
     };
     const early = api.post("/v3/watch", create("k"));
-    (await streams.next()).sink.end(definite("compacted"));
+    (await streams.next()).sink.end(definiteFailure("compacted"));
     expect(await early).toMatchObject({ status: 400, json: { error: failure } });
     const late = fetch(`${api.url}/v3/watch`, { method: "POST", body: create("k") });
     const fake = await streams.next();
     fake.sink.send(created);
-    fake.sink.end(definite("compacted"));
+    fake.sink.end(definiteFailure("compacted"));
     const lines = (await (await late).text())
       .split("\n")
       .map((line) => (line === "" ? "" : (JSON.parse(line) as unknown)));

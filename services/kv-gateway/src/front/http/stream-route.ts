@@ -12,7 +12,7 @@ import {
   type RpcSchema,
 } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
-import { definite, type RequestFailure, toClientStatus } from "../../call/request-failure";
+import { definiteFailure, type RequestFailure, toClientStatus } from "../../call/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
 import type { CallMeter } from "../../middleware/metrics/call-meters";
 import { beginStream, httpStatusOf } from "./answer";
@@ -37,7 +37,7 @@ export function streamRoute(
   name: string,
   method: StreamMethod,
   openStreams: OpenStreams,
-  { failed, meters, bodyBytesMax, incomplete: incompleteRequests }: RouteDependencies,
+  { failed, meters, bodyBytesMax, incompleteRequests }: RouteDependencies,
 ): HttpHandler {
   const schema = rpcSchemaOf(name);
   const meter = meters.forRpc(name);
@@ -51,7 +51,7 @@ export function streamRoute(
       meter,
       bytesMax: bodyBytesMax,
       ended,
-      incomplete: incompleteRequests,
+      incompleteRequests,
     });
     openStreams.add(stream);
     stream.open(method);
@@ -64,7 +64,7 @@ interface HttpStreamDependencies {
   /** The largest JSON object in the request, in bytes. */
   readonly bytesMax: number;
   readonly ended: (status: GrpcStatus) => void;
-  readonly incomplete: IncompleteRequests;
+  readonly incompleteRequests: IncompleteRequests;
 }
 
 /** One streaming call over HTTP. Invariant: after the stream ends, no method of its `StreamCall` is called. */
@@ -93,7 +93,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
     const { request, response } = this;
     response.on("close", () => this.#onDisconnect());
     const context = parseHttpContext(request);
-    if (typeof context === "string") return this.end(definite("malformed", context));
+    if (typeof context === "string") return this.end(definiteFailure("malformed", context));
     this.#json = context.json;
     const call = method(context, this);
     if (!this.#open) return;
@@ -178,13 +178,13 @@ class HttpStream implements StreamSink, IncompleteRequest {
   giveUp(reason: "too-late" | "too-many"): void {
     this.abort(
       reason === "too-many"
-        ? definite("too-many-requests")
-        : definite("late-message", "http: the rest of a message did not arrive in time"),
+        ? definiteFailure("too-many-requests")
+        : definiteFailure("late-message", "http: the rest of a message did not arrive in time"),
     );
   }
 
   #trackIncomplete(): void {
-    const { incomplete: incompleteRequests } = this.dependencies;
+    const { incompleteRequests } = this.dependencies;
     const { partialBytes } = this.#splitter;
     // While the stream is paused, the client can't send the rest of its object.
     if (partialBytes > 0 && !this.#isPaused) incompleteRequests.track(this, partialBytes);
@@ -193,7 +193,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
 
   #close(status: GrpcStatus): void {
     this.#open = false;
-    this.dependencies.incomplete.release(this);
+    this.dependencies.incompleteRequests.release(this);
     this.#call = undefined;
     this.dependencies.meter.end(this.#startedAt, status.code);
     this.dependencies.ended(status);
@@ -210,9 +210,9 @@ class HttpStream implements StreamSink, IncompleteRequest {
 
 function toParseFailure(type: string, error: unknown): RequestFailure {
   if (error instanceof JsonStreamError && error.code === "message-too-large") {
-    return definite(error.code, error.message);
+    return definiteFailure(error.code, error.message);
   }
-  return definite("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
+  return definiteFailure("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
 }
 
 /** Encodes a stream's error line with the fields of all etcd versions: 3.5 and earlier send the first four, later versions the last ones. */

@@ -183,9 +183,9 @@ describe("a large put over HTTP/JSON", () => {
     const time = new VirtualTime();
     const largeRequests = new LargeRequests(300_000, time);
     await using api = await TestHttpApi.start({}, { ...LONG_LIMITS, largeRequests });
-    const enter = largeRequests.enter.bind(largeRequests);
+    const enter = largeRequests.enqueue.bind(largeRequests);
     const entered = () =>
-      new Promise<void>((resolve) => (largeRequests.enter = (...given) => resolve(enter(...given))));
+      new Promise<void>((resolve) => (largeRequests.enqueue = (...given) => resolve(enter(...given))));
     const other = { isIncomplete: false, admit() {}, giveUp() {} };
     enter(other, 200_000, ["other", "other"]);
 
@@ -197,7 +197,7 @@ describe("a large put over HTTP/JSON", () => {
 
     const admitted = [api.post("/v3/kv/put", large), api.post("/v3/kv/put", large)];
     await entered();
-    largeRequests.leave(other);
+    largeRequests.release(other);
     expect((await Promise.all(admitted)).map(({ status }) => status)).toEqual([200, 200]);
     expect(api.parts.nodes[0].proposals).toHaveLength(3);
   });

@@ -1,13 +1,13 @@
 import { failureHeaders } from "@quorate/grpc";
 import { sendJson, type HttpHandler, type HttpResponse } from "@quorate/http-server";
-import { RETRY_MS } from "@quorate/memory";
-import { rpcSchemaOf, operationNamed } from "@quorate/protocol";
-import { type ApiMethod, limited, fail } from "../../call/api-method";
+import { RETRY_AFTER_MS } from "@quorate/memory";
+import { rpcSchemaOf, findOperation } from "@quorate/protocol";
+import { type ApiMethod, withSizeLimit, fail } from "../../call/api-method";
 import { jsonMethod } from "../../call/json-method";
-import type { JsonText } from "../../call/json-text";
+import type { ChunkedJson } from "../../call/json-text";
 import {
   toFailureIdentity,
-  definite,
+  definiteFailure,
   toClientStatus,
   tooManyRequests,
   type FailureListener,
@@ -23,15 +23,15 @@ import { awaitAdmission, parseHttpContext, readBody, type RouteDependencies, typ
  * @param name The full name of the method, such as `etcdserverpb.KV/Range`
  */
 export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteDependencies): HttpHandler {
-  const { failed, meters, bodyBytesMax, messageBytesMax, entriesMax, incomplete: incompleteRequests } = dependencies;
+  const { failed, meters, bodyBytesMax, messageBytesMax, entriesMax, incompleteRequests } = dependencies;
   const messages = { ...rpcSchemaOf(name), entriesMax, acceptsChunks: true };
-  const call = metered(jsonMethod(limited(method, messageBytesMax), messages), meters.forRpc(name));
+  const call = metered(jsonMethod(withSizeLimit(method, messageBytesMax), messages), meters.forRpc(name));
   const tooLarge = `http: request body larger than max (${bodyBytesMax} bytes)`;
   const rejectTooLarge = metered(
     (_request, _context, done) => fail(done, "message-too-large", tooLarge),
     meters.forRpc(name),
   );
-  const route: RouteOptions = { isStrict: operationNamed(name)?.isStrict, responseBytesMax: Infinity };
+  const route: RouteOptions = { isStrict: findOperation(name)?.isStrict, responseBytesMax: Infinity };
   const serve: HttpHandler = (request, response) => {
     const context = parseHttpContext(request, route);
     readBody(request, bodyBytesMax, incompleteRequests, (body) => {
@@ -48,11 +48,11 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
       });
     });
   };
-  if (operationNamed(name)?.large !== "request") return serve;
+  if (findOperation(name)?.large !== "request") return serve;
   return (request, response) =>
     awaitAdmission(request, response, dependencies, (isAdmitted) => {
       if (isAdmitted) void serve(request, response);
-      else sendOutcome(response, name, { kind: "failed", failure: tooManyRequests(RETRY_MS) }, failed);
+      else sendOutcome(response, name, { kind: "failed", failure: tooManyRequests(RETRY_AFTER_MS) }, failed);
     });
 }
 
@@ -68,7 +68,7 @@ function sendOutcome(response: HttpResponse, name: string, outcome: CallOutcome,
 }
 
 /** Produces and sends a long JSON text as fast as the client reads it. Other work gets a turn of the event loop after each chunk. */
-function sendText(response: HttpResponse, json: JsonText): void {
+function sendText(response: HttpResponse, json: ChunkedJson): void {
   response.on("close", () => json.close());
   beginStream(response, 200);
   const next = (): void => {
@@ -84,6 +84,6 @@ function sendText(response: HttpResponse, json: JsonText): void {
 
 /** Responds with 408 and closes the connection: the rest of the body may still come, so it can't take another request. */
 function sendRequestTimeout(response: HttpResponse): void {
-  const status = toClientStatus(definite("malformed", "http: the request body did not arrive in time"));
+  const status = toClientStatus(definiteFailure("malformed", "http: the request body did not arrive in time"));
   sendError(response, status, { Connection: "close" }, 408);
 }

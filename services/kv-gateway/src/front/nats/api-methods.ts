@@ -1,6 +1,6 @@
 import {
   BATCH_LISTS,
-  BATCH_SIZE,
+  BATCH_ENTRIES_FACTOR,
   fieldsByMessage,
   rpcSchemaOf,
   type ApiService,
@@ -13,10 +13,10 @@ import {
 } from "@quorate/protocol";
 import type { RequestAudit } from "../../middleware/audit/request-audit";
 import { guardedMethod } from "../../middleware/auth/guards";
-import type { Login } from "../../middleware/auth/login";
-import { checkedFirst } from "../../middleware/limits/first-checks";
+import type { Authenticator } from "../../middleware/auth/login";
+import { withFirstChecks } from "../../middleware/limits/first-checks";
 import type { JsonMessages } from "../../call/json-method";
-import { type ApiMethod, limited } from "../../call/api-method";
+import { type ApiMethod, withSizeLimit } from "../../call/api-method";
 import type { Gateway } from "../../gateway";
 import { HANDLERS } from "../../operations/handlers";
 import { checkedMethod } from "../../operations/methods";
@@ -45,11 +45,11 @@ const BATCH = "quorate.KV/Batch";
  */
 export function natsMethods(
   gateway: Gateway,
-  login: Login,
+  login: Authenticator,
   messageBytesMax: number,
   audit?: RequestAudit,
 ): readonly NatsMethod[] {
-  const { kv, rates, traces, entriesMax, metBug: onBug } = gateway;
+  const { kv, rates, traces, entriesMax, onBug } = gateway;
   const methods = operationNames().flatMap((name): NatsMethod[] => {
     const subject = natsSubjectOf(name);
     const call = HANDLERS[name].natsCall ?? HANDLERS[name].call;
@@ -63,7 +63,7 @@ export function natsMethods(
       audit,
     );
     const json = { ...rpcSchemaOf(name), entriesMax };
-    const limitedMethod = limited(checkedFirst(checked, json.request, gateway), messageBytesMax);
+    const limitedMethod = withSizeLimit(withFirstChecks(checked, json.request, gateway), messageBytesMax);
     return [{ service, method, call: traces.method(name, limitedMethod), json, rpc: name }];
   });
   const createBatchedMethod = (kind: BatchCall["kind"]): ApiMethod => {
@@ -71,7 +71,7 @@ export function natsMethods(
     const method = guardedInBatch(OPERATIONS[name].permission, kv.methodOf(kind), login);
     return traces.method(
       name,
-      rates.method(name, limited(audit?.method(name, method) ?? method, messageBytesMax)),
+      rates.method(name, withSizeLimit(audit?.method(name, method) ?? method, messageBytesMax)),
     );
   };
   const batchedMethods: Partial<Record<BatchCall["kind"], ApiMethod>> = {};
@@ -80,15 +80,15 @@ export function natsMethods(
     "keys",
     batchMethod(
       (kind) => (batchedMethods[kind] ??= createBatchedMethod(kind)),
-      new BatchMemory(gateway.responseBudget.bytesMax / 4, gateway.delivery),
+      new BatchMemory(gateway.responseBudget.bytesMax / 4, gateway.largeResponses),
     ),
     login,
     audit,
   );
-  const call = checkedFirst(
+  const call = withFirstChecks(
     traces.batch(batch),
     BATCH,
-    { entriesMax: BATCH_SIZE * entriesMax, metBug: onBug },
+    { entriesMax: BATCH_ENTRIES_FACTOR * entriesMax, onBug },
     BATCH_LISTS,
   );
   return [...methods, { service: "kv", method: "batch", call, json: undefined }];
@@ -98,7 +98,7 @@ export function natsMethods(
  * Checks one call of a batch for its own permission. The batch as a whole is only checked for "keys", by the users that the gateway
  * knows. If authentication was just turned on, the batch passes without a caller, so its calls are checked for "keys" again.
  */
-function guardedInBatch(permission: Permission, method: ApiMethod, login: Login): ApiMethod {
+function guardedInBatch(permission: Permission, method: ApiMethod, login: Authenticator): ApiMethod {
   const guarded = guardedMethod(permission, method, login);
   if (permission !== "keys") return guarded;
   return (request, context, done) =>

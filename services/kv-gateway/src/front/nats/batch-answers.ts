@@ -7,7 +7,7 @@ import { EMPTY_BYTES, JoinedBytes } from "@quorate/base";
 import { encodeBatchEntryHead, encodeBatchResponse, type BatchCallResult } from "@quorate/protocol";
 import { MESSAGE_BYTES_MAX, type AnswerStream } from "@quorate/transport";
 import { respondWithReservation, type MemoryReservation } from "../../api/answer-budget";
-import { JOINED_MAX, joinParts, type LargeResponseDelivery } from "../../api/large-answer-delivery";
+import { CONCURRENT_JOINS_MAX, joinParts, type LargeResponseDelivery } from "../../api/large-answer-delivery";
 import type { PartFetcher } from "../../call/answer-parts";
 import {
   RESPONSE_BYTES_MAX,
@@ -15,7 +15,7 @@ import {
   type ResponseCallback,
   type CallContext,
 } from "../../call/api-method";
-import { definite, toFailureIdentity, toClientStatus, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, toFailureIdentity, toClientStatus, type RequestFailure } from "../../call/request-failure";
 import type { ResponseMemoryHandle, CallOutcome } from "../../call/routed-call";
 import { flowOfCall } from "../../call/shares";
 
@@ -25,16 +25,16 @@ const READING_BYTES_MAX = 1024 * 1024;
 /** The memory accounting that all batches of a gateway share. */
 export class BatchMemory {
   /** The bytes of the responses that batches buffer until they are sent. Unread responses don't count. */
-  keptBytes = 0;
+  bufferedBytes = 0;
 
   /** @param bufferedBytesMax Once the responses of one batch have this size, its further ranges fail with "too many requests". */
   constructor(
-    readonly keptBytesMax: number,
+    readonly bufferedBytesMax: number,
     readonly delivery: Pick<LargeResponseDelivery, "reserveForJoining" | "acquireStreamingSlot">,
   ) {}
 
   get isFull(): boolean {
-    return this.keptBytes >= this.keptBytesMax / 2;
+    return this.bufferedBytes >= this.bufferedBytesMax / 2;
   }
 }
 
@@ -65,26 +65,26 @@ export class BatchResponseCollector {
     this.#pendingCalls -= 1;
     if (this.#pendingCalls > 0) return;
     if (this.#unread !== undefined || this.#bufferedBytes >= PACED_BYTES_MIN) return this.#respondLarge();
-    this.memory.keptBytes -= this.#bufferedBytes;
+    this.memory.bufferedBytes -= this.#bufferedBytes;
     this.done({ kind: "ok", bytes: encodeBatchResponse(this.#responses) });
   }
 
   #buffer(index: number, isRange: boolean, { bytes, parts, memoryHandle }: CallOutcome & { kind: "ok" }): BatchCallResult {
     if (parts !== undefined && isRange && parts.totalBytes > RESPONSE_BYTES_MAX) {
       parts.close();
-      return toFailedResponse(definite("answer-too-large"));
+      return toFailedResponse(definiteFailure("answer-too-large"));
     }
     if (parts !== undefined) (this.#unread ??= new Map()).set(index, parts);
-    else if (isRange && this.#bufferedBytes >= this.memory.keptBytesMax)
-      return toFailedResponse(definite("too-many-requests"));
+    else if (isRange && this.#bufferedBytes >= this.memory.bufferedBytesMax)
+      return toFailedResponse(definiteFailure("too-many-requests"));
     this.#bufferedBytes += bytes.length;
-    this.memory.keptBytes += bytes.length;
+    this.memory.bufferedBytes += bytes.length;
     // Without a memory handle, the bytes are valid only during this callback. A small response may be a view of much more memory.
     if (memoryHandle === undefined || bytes.length < PACED_BYTES_MIN)
       return { ok: true, bytes: new Uint8Array(bytes) };
     if (this.#responses.length === 1) {
       this.#memoryHandle = memoryHandle;
-      memoryHandle.keep();
+      memoryHandle.retain();
     }
     return { ok: true, bytes };
   }
@@ -122,7 +122,7 @@ export class BatchResponseCollector {
     let reading = 0;
     let readingBytes = 0;
     const readMore = (): void => {
-      while (waiting.length > 0 && reading < JOINED_MAX && readingBytes < READING_BYTES_MAX) {
+      while (waiting.length > 0 && reading < CONCURRENT_JOINS_MAX && readingBytes < READING_BYTES_MAX) {
         const [index, parts] = waiting.shift()!;
         const { bytes: header } = this.#responses[index] as BatchCallResult & { ok: true };
         reading += 1;
@@ -150,7 +150,7 @@ export class BatchResponseCollector {
   }
 
   #release(): void {
-    this.memory.keptBytes -= this.#bufferedBytes;
+    this.memory.bufferedBytes -= this.#bufferedBytes;
     this.#bufferedBytes = 0;
     this.#memoryHandle?.release();
   }
@@ -168,14 +168,14 @@ class BatchResponseStream implements AnswerStream {
   constructor(
     private readonly chunks: Chunk[],
     readonly length: number,
-    private readonly enter: AcquireSlot,
+    private readonly acquireSlot: AcquireSlot,
     private readonly closed: () => void,
   ) {}
 
   next(done: (chunk: Uint8Array) => void): void {
     if (this.#isClosed) return;
     if (this.#slot === undefined)
-      return this.enter((slot) => {
+      return this.acquireSlot((slot) => {
         this.#slot = slot;
         if (this.#isClosed) slot.release();
         this.next(done);

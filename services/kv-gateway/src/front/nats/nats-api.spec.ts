@@ -100,11 +100,11 @@ describe("NatsApi", () => {
     const { gateway } = parts;
     const needsHelpAfter = (calls: number): boolean => {
       for (let call = 0; call < calls; call += 1) gateway.kv.put(put, NO_DEADLINE, () => undefined);
-      return gateway.needsHelp;
+      return gateway.shouldOffload;
     };
     expect([needsHelpAfter(50), needsHelpAfter(50)]).toEqual([false, true]);
     await ask("kv", "put", put);
-    expect(gateway.needsHelp).toBe(false);
+    expect(gateway.shouldOffload).toBe(false);
   });
 
   it.each([
@@ -116,7 +116,7 @@ describe("NatsApi", () => {
     const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, options);
     if (hasLeader) nodes[0].leads(5);
     time.advance(1000);
-    expect([gateway.needsHelp, gateway.knowsLeader]).toEqual([needsHelp, hasLeader]);
+    expect([gateway.shouldOffload, gateway.knowsLeader]).toEqual([needsHelp, hasLeader]);
   });
 
   it.each([

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, piecesOf, returnMemory } from "@quorate/base";
+import { EMPTY_BYTES, piecesOf, releaseBuffer } from "@quorate/base";
 import { QUORATE_VERSION } from "@quorate/telemetry";
 import {
   headerOf,
@@ -20,14 +20,14 @@ import {
   SERVICE_NAME,
   SERVICE_QUEUE,
   parseServiceHeader,
-  WRITE_STAMP_HEADER,
+  WRITE_SEQUENCE_HEADER,
   parseWriteSequence,
   type ApiService,
 } from "@quorate/protocol";
 import { parseAuthorization } from "@quorate/tokens";
 import { PACED_BYTES_MIN, type ApiMethod, type CallContext } from "../../call/api-method";
 import {
-  definite,
+  definiteFailure,
   type RequestFailure,
   publicTextOf,
   staleWrite,
@@ -73,7 +73,7 @@ const JSON_ENCODINGS = {
 type JsonEncoding = (typeof JSON_ENCODINGS)[keyof typeof JSON_ENCODINGS];
 
 /** Decides which clients come to this gateway. See `ServiceEndpoint` and `InstanceOptions`. */
-export type OwnClients = Pick<ServiceEndpoint, "takesOwnClients" | "takesOwnReads"> &
+export type ClientAffinity = Pick<ServiceEndpoint, "takesOwnClients" | "takesOwnReads"> &
   Partial<Pick<InstanceOptions, "state" | "sawRequestOfGroup">> & {
     /** The epoch that the writes of the client library must have, if it is known. */
     readonly epoch?: () => string | undefined;
@@ -98,7 +98,7 @@ export class NatsApi {
     private readonly methods: readonly NatsMethod[],
     /** Called for each call that failed. */
     private readonly failed: FailureListener,
-    private readonly own: OwnClients = {},
+    private readonly affinity: ClientAffinity = {},
   ) {}
 
   /** Resolves when the broker has the subscriptions, or the connection is lost. The transport then subscribes again once it is back. */
@@ -113,8 +113,8 @@ export class NatsApi {
         name: service,
         subject: this.subjects.api(service, "*"),
         metadata: requestFieldsOf(this.methods.filter((method) => method.service === service)),
-        takesOwnClients: STICKY_SERVICES.includes(service) ? this.own.takesOwnClients : undefined,
-        takesOwnReads: SERVICES_WITH_LOCAL_READS.includes(service) ? this.own.takesOwnReads : undefined,
+        takesOwnClients: STICKY_SERVICES.includes(service) ? this.affinity.takesOwnClients : undefined,
+        takesOwnReads: SERVICES_WITH_LOCAL_READS.includes(service) ? this.affinity.takesOwnReads : undefined,
         instance: this.#instanceOptions(service),
         handler: this.#createDispatcher(service),
       })),
@@ -132,7 +132,7 @@ export class NatsApi {
   }
 
   #instanceOptions(service: ApiService): InstanceOptions {
-    const { state = () => "ready", sawRequestOfGroup } = this.own;
+    const { state = () => "ready", sawRequestOfGroup } = this.affinity;
     const methods = this.methods.filter((method) => method.service === service);
     return {
       subjects: methods.map(({ method }) => this.subjects.api(service, method)),
@@ -157,7 +157,7 @@ export class NatsApi {
       const method = message.subject.slice(message.subject.lastIndexOf(".") + 1);
       const handler = handlers.get(method);
       if (handler !== undefined) return handler(message, caller);
-      this.#fail(`${service}.*`, caller, definite("unimplemented", `unknown method ${service}.${method}`));
+      this.#fail(`${service}.*`, caller, definiteFailure("unimplemented", `unknown method ${service}.${method}`));
     };
   }
 
@@ -171,7 +171,7 @@ export class NatsApi {
         return this.#run(name, asJson, message, caller, JSON_ENCODINGS[contentType]);
       const supported = asJson === undefined ? "application/protobuf" : CONTENT_TYPE_NAMES;
       const text = `${name} takes ${supported}, not ${headerOf(message.headers, "content-type") ?? "this"}`;
-      this.#fail(name, caller, definite("unsupported-content-type", text));
+      this.#fail(name, caller, definiteFailure("unsupported-content-type", text));
     };
   }
 
@@ -187,14 +187,14 @@ export class NatsApi {
     const timeout = headerOf(message.headers, "grpc-timeout");
     const timeoutMs = parseGrpcTimeoutMs(timeout);
     if (timeoutMs === undefined) {
-      return this.#fail(name, caller, definite("malformed", invalidTimeoutText(timeout)));
+      return this.#fail(name, caller, definiteFailure("malformed", invalidTimeoutText(timeout)));
     }
     const stampText = headerOf(message.headers, "quorate-write");
     const stamp = stampText === undefined ? undefined : parseWriteSequence(stampText);
     if (stampText !== undefined && stamp === undefined)
-      return this.#fail(name, caller, definite("malformed", `the header ${WRITE_STAMP_HEADER} is invalid`));
+      return this.#fail(name, caller, definiteFailure("malformed", `the header ${WRITE_SEQUENCE_HEADER} is invalid`));
     // Each client's first write gets this response. So it counts as no call, and is neither audited nor limited.
-    const epoch = stamp && this.own.epoch?.();
+    const epoch = stamp && this.affinity.epoch?.();
     if (epoch !== undefined && epoch !== stamp!.epoch) return this.#refuse(caller, staleWrite(epoch));
     const token = parseAuthorization(headerOf(message.headers, "authorization"));
     const service = parseServiceHeader(headerOf(message.headers, "quorate-service"));
@@ -244,10 +244,10 @@ export class NatsApi {
     if (!isBudgeted(memoryHandle) || payload.length < PACED_BYTES_MIN || transport.publishPaced === undefined)
       return transport.publish(reply, chunks?.subarray(0, chunks.length) ?? bytes, options);
     const isSent = transport.publishPaced(reply, payload, options, (isUnused) => {
-      if (isUnused) for (const chunk of piecesOf(payload)) returnMemory(chunk);
+      if (isUnused) for (const chunk of piecesOf(payload)) releaseBuffer(chunk);
       memoryHandle.release();
     });
-    if (isSent) memoryHandle.keep();
+    if (isSent) memoryHandle.retain();
     return isSent;
   }
 

@@ -2,7 +2,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { decodeUtf8, utf8 } from "@quorate/base";
 import { headerOf } from "@quorate/transport";
-import { RecipeBench } from "../../../testing/recipe-bench";
+import { RecipeHarness } from "../../../testing/recipe-bench";
 import { NO_LOGIN } from "../../../testing/test-methods";
 import { natsMethods } from "./api-methods";
 import { NatsApi } from "./nats-api";
@@ -35,7 +35,7 @@ function liveHeapBytes(): number {
 
 /** A gateway, and a plain NATS client that sends no deadline. The lease 1 holds a lock and leads. */
 async function start() {
-  const bench = new RecipeBench();
+  const bench = new RecipeHarness();
   const { gateway, transport, subjects, network } = bench.parts;
   void new NatsApi(transport, {}, subjects, natsMethods(gateway, NO_LOGIN, 1000), () => undefined).start();
   const client = network.connect("client");
@@ -57,7 +57,7 @@ async function start() {
   const call = (method: string, lease: number): string => send(method, { name: method, lease });
   for (const lease of [1n, 2n, 3n]) await bench.grant(lease);
   for (const method of METHODS) call(method, 1);
-  await bench.pass();
+  await bench.advance();
   return { bench, call, send, open, responseBudget: responses };
 }
 
@@ -67,26 +67,26 @@ describe("a standby that repeats its call over NATS", () => {
     const { gateway, nodes } = bench.parts;
     for (const lease of [2, 3]) {
       for (const method of METHODS) call(method, lease);
-      await bench.pass();
+      await bench.advance();
     }
     const { revision } = bench.store;
     let last: string[] = [];
     for (let at = 0; at < 100 * REPEAT_MS; at += REPEAT_MS) {
       nodes[0].leads(5);
       last = METHODS.map((method) => call(method, 2));
-      await bench.pass(8);
+      await bench.advance(8);
       bench.time.advance(REPEAT_MS - 8);
     }
     expect([gateway.watch.watcherCount, bench.store.fanout!.hub.watcherCount, open.size]).toEqual([8, 8, 34]);
     expect(bench.store.revision).toBe(revision);
     await bench.revoke(1n);
-    await bench.pass();
+    await bench.advance();
     expect(last.map((reply) => responses.get(reply))).toEqual([
       expect.stringContaining('"key":"lock.lock/2"'),
       expect.stringContaining('"key":"election.campaign/2"'),
     ]);
     await bench.revoke(3n);
-    await bench.pass();
+    await bench.advance();
     expect([gateway.watch.watcherCount, open.size, gateway.recipeCalls.idle]).toEqual([0, 0, true]);
   });
 
@@ -103,14 +103,14 @@ describe("a standby that repeats its call over NATS", () => {
         nodes[0].leads(5);
         for (const method of METHODS) call(method, 2);
         const others = OTHER_CALLS.map(([method, request]) => send(method, request));
-        await bench.pass(8);
+        await bench.advance(8);
         for (const reply of others) expect(responses.get(reply)).toMatch(/^\{/);
         bench.time.advance(REPEAT_MS - 8);
         responses.clear();
         // The stand-ins record every request.
         for (const { proposals, backlogs, reads, leaseRequests: leaseAsks } of nodes)
           for (const records of [proposals, backlogs, reads, leaseAsks]) records.length = 0;
-        bench.store.fanout!.wanted.length = 0;
+        bench.store.fanout!.requestedRevisions.length = 0;
         if (round * REPEAT_MS > 120_000)
           levels.add(`${gateway.watch.watcherCount} watchers, ${open.size} calls`);
         if (round === Math.floor(rounds / 2) || round === rounds - 1) heapBytes.push(liveHeapBytes());
@@ -124,9 +124,9 @@ describe("a standby that repeats its call over NATS", () => {
   it("answers the earlier call too, whose caller may still wait", async () => {
     const { bench, call, responseBudget: responses } = await start();
     const replies = [call("lock.lock", 2), call("lock.lock", 2)];
-    await bench.pass();
+    await bench.advance();
     await bench.revoke(1n);
-    await bench.pass();
+    await bench.advance();
     for (const reply of replies) expect(responses.get(reply)).toContain('"key":"lock.lock/2"');
   });
 });

@@ -1,5 +1,5 @@
 import { OPERATIONS, operationForSubject } from "@quorate/protocol";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 
 /** Advice on how to get a smaller response, for the methods where that is possible. */
 const ADVICE: Readonly<Record<string, string>> = {
@@ -41,7 +41,7 @@ function isRead(subject: string): boolean {
 }
 
 function refusal(name: string, size: string): RequestFailure {
-  return definite("message-too-large", `quorate: cannot answer ${name}: ${size}: ${formatAdvice(name)}`);
+  return definiteFailure("message-too-large", `quorate: cannot answer ${name}: ${size}: ${formatAdvice(name)}`);
 }
 
 function formatAdvice(name: string): string {

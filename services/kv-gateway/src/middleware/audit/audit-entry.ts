@@ -75,4 +75,4 @@ export interface AuditEntry extends AuditedRequest {
  * - `EntriesLost`: entries could not be written. `details` says how many
  * - `LeaseExpired`: the cluster ended a lease that nobody renewed, and deleted its keys
  */
-export type OwnOperation = "AuditStart" | "AuditStop" | "EntriesLost" | "LeaseExpired";
+export type SystemOperation = "AuditStart" | "AuditStop" | "EntriesLost" | "LeaseExpired";

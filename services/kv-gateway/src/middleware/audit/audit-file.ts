@@ -56,7 +56,7 @@ export class AuditFile {
     private readonly clock: Clock,
     private readonly logger: Pick<Logger, "info" | "warn" | "error">,
     /** Called when the backlog has shrunk after {@link AuditFile.append} has refused a line. */
-    private readonly roomAgain: () => void,
+    private readonly onRecovered: () => void,
   ) {
     // eslint-disable-next-line quorate/no-blocking-calls -- at the start
     this.#descriptor = openSync(options.path, "a+", 0o600);
@@ -180,7 +180,7 @@ export class AuditFile {
     this.#failure = undefined;
     if (this.#hasDroppedLines) {
       this.#hasDroppedLines = false;
-      this.roomAgain();
+      this.onRecovered();
     }
     this.#writeNextChunk();
   }

@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
-import { contained, telemetryFailed, type Logger } from "@quorate/telemetry";
-import type { AuditedKey, AuditEntry, OwnOperation } from "./audit-entry";
+import { guardTelemetry, telemetryFailed, type Logger } from "@quorate/telemetry";
+import type { AuditedKey, AuditEntry, SystemOperation } from "./audit-entry";
 import { AuditFile, type AuditFileOptions } from "./audit-file";
 import { slicesBySize } from "./slices";
 
@@ -81,8 +81,8 @@ export class AuditLog {
     });
   }
 
-  #recordSystemEntry(operation: OwnOperation, details?: Readonly<Record<string, string>>): void {
-    contained("auditing", () => this.#append({ operation, ...(details && { details }), outcome: "ok" }));
+  #recordSystemEntry(operation: SystemOperation, details?: Readonly<Record<string, string>>): void {
+    guardTelemetry("auditing", () => this.#append({ operation, ...(details && { details }), outcome: "ok" }));
   }
 
   #append(entry: Omit<AuditEntry, "time" | "gateway" | "n">): void {
@@ -90,7 +90,7 @@ export class AuditLog {
     this.counters.entries += 1;
     const time = new Date(this.wallClock()).toISOString();
     const line = JSON.stringify({ time, gateway: this.options.gateway, n: this.#number, ...entry });
-    contained("auditing", () => this.publish?.(line));
+    guardTelemetry("auditing", () => this.publish?.(line));
     if (this.#file.append(line)) return;
     if (this.#lost === 0)
       this.logger.error(

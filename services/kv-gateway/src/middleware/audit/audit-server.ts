@@ -1,5 +1,5 @@
 import { decodeUtf8, utf8 } from "@quorate/base";
-import { contained } from "@quorate/telemetry";
+import { guardTelemetry } from "@quorate/telemetry";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { AuditQuery } from "./audit-query";
@@ -45,7 +45,7 @@ export class AuditServer {
     private readonly members: () => readonly string[],
   ) {
     this.#subscription = transport.subscribe(subjects.auditSearch, (message) =>
-      contained("auditing", () => this.#search(message)),
+      guardTelemetry("auditing", () => this.#search(message)),
     );
   }
 
@@ -58,7 +58,7 @@ export class AuditServer {
     if (reply === undefined) return;
     const { id: from, gateway, homeMember } = this.options;
     const send = (message: AuditMessage): void =>
-      void contained("auditing", () => this.transport.publish(reply, utf8(JSON.stringify(message))));
+      void guardTelemetry("auditing", () => this.transport.publish(reply, utf8(JSON.stringify(message))));
     const query = parseQuery(payload);
     if (query === undefined) return send({ kind: "failed", from, reason: "the question can't be read" });
     send({ kind: "searching", from, gateway, member: homeMember(), members: this.members() });

@@ -269,7 +269,7 @@ function leaderDetails({
  * @param range The keys as in etcd's requests.
  */
 export function auditedKey(action: KeyAction, { key, rangeEnd }: KeyRange): AuditedKey {
-  const { text, cut: truncated } = formatAuditedKey(key);
+  const { text, truncated } = formatAuditedKey(key);
   const audited: AuditedKey = {
     do: action,
     key: text,
@@ -280,7 +280,7 @@ export function auditedKey(action: KeyAction, { key, rangeEnd }: KeyRange): Audi
   return {
     ...audited,
     end: end.text,
-    ...(end.cut && { endBytes: end.cut.bytes, endSha256: end.cut.sha256 }),
+    ...(end.truncated && { endBytes: end.truncated.bytes, endSha256: end.truncated.sha256 }),
   };
 }
 

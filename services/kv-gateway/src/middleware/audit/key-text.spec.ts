@@ -51,7 +51,7 @@ describe("the text of a key", () => {
     expect(formatAuditedKey(key.subarray(1))).toEqual({ text: "a".repeat(KEY_BYTES_MAX) });
     expect(formatAuditedKey(key)).toEqual({
       text: "a".repeat(KEY_BYTES_MAX),
-      cut: { bytes: 1025, sha256: "4a82297889eb505cf6b5cbdf69977afab4632d6557539782f657bd7dc78091a5" },
+      truncated: { bytes: 1025, sha256: "4a82297889eb505cf6b5cbdf69977afab4632d6557539782f657bd7dc78091a5" },
     });
   });
 });

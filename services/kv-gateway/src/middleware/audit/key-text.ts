@@ -9,7 +9,7 @@ export interface KeyText {
   /** The key, formatted by {@link keyText}. */
   readonly text: string;
   /** The full length and hash, if the key was truncated. */
-  readonly cut?: { readonly bytes: number; readonly sha256: string };
+  readonly truncated?: { readonly bytes: number; readonly sha256: string };
 }
 
 /** Formats a key for an entry, truncated after {@link KEY_BYTES_MAX}. */
@@ -17,6 +17,6 @@ export function formatAuditedKey(key: Uint8Array): KeyText {
   if (key.length <= KEY_BYTES_MAX) return { text: keyText(key) };
   return {
     text: keyText(key.subarray(0, KEY_BYTES_MAX)),
-    cut: { bytes: key.length, sha256: createHash("sha256").update(key).digest("hex") },
+    truncated: { bytes: key.length, sha256: createHash("sha256").update(key).digest("hex") },
   };
 }

@@ -12,8 +12,8 @@ import {
 } from "@quorate/protocol";
 import { onTelemetryFailure } from "@quorate/telemetry";
 import type { ApiMethod, CallContext } from "../../call/api-method";
-import { definite, unknownOutcome } from "../../call/request-failure";
-import { ENDED, type StreamSink } from "../../call/stream-method";
+import { definiteFailure, unknownOutcome } from "../../call/request-failure";
+import { ENDED_STREAM_CALL, type StreamSink } from "../../call/stream-method";
 import type { CallOutcome } from "../../call/routed-call";
 import { AuditFilter, type AuditFilterOptions } from "./audit-filter";
 import type { NewEntry } from "./audit-log";
@@ -133,9 +133,9 @@ describe("the audit of requests", () => {
   );
 
   it.each([
-    ["denied", definite("permission-denied")],
-    ["denied", definite("invalid-auth-token")],
-    ["failed", definite("lease-not-found")],
+    ["denied", definiteFailure("permission-denied")],
+    ["denied", definiteFailure("invalid-auth-token")],
+    ["failed", definiteFailure("lease-not-found")],
     ["unknown", unknownOutcome("timeout")],
   ])("says that a request was %s", (outcome, failure) => {
     const bench = new Bench();
@@ -202,7 +202,7 @@ describe("the audit of requests", () => {
   it("leaves out what the filter doesn't want, but never a refused request", () => {
     const bench = new Bench({ requests: ["write", "denied"], exceptUsers: ["robot"], prefixes: ["a"] });
     const range = RangeRequest.encode({ key: utf8("a") }).finish();
-    const denied: CallOutcome = { kind: "failed", failure: definite("permission-denied") };
+    const denied: CallOutcome = { kind: "failed", failure: definiteFailure("permission-denied") };
     bench.call("etcdserverpb.KV/Range", range, ok(new Uint8Array(0)));
     bench.call("etcdserverpb.KV/Range", range, denied);
     bench.call("etcdserverpb.KV/Put", PUT, PUT_OK, { certifiedName: "robot" });
@@ -220,7 +220,7 @@ describe("the audit of requests", () => {
     bench.isBehind = true;
     expect(bench.call("etcdserverpb.KV/Put", PUT, PUT_OK)).toEqual({
       kind: "failed",
-      failure: definite("audit-log-behind"),
+      failure: definiteFailure("audit-log-behind"),
     });
     expect(bench.call("etcdserverpb.KV/Range", range, PUT_OK)).toBe(PUT_OK);
     bench.isBehind = false;
@@ -234,12 +234,12 @@ describe("the audit of requests", () => {
   ])("refuses the stream %s while the log is behind, but only if it is audited", (name, kind) => {
     const open = (requests: readonly string[], refuses: boolean, isBehind: boolean): unknown => {
       const bench = Object.assign(new Bench({ requests }, refuses), { isBehind });
-      const [method, end] = [jest.fn(() => ENDED), jest.fn()];
+      const [method, end] = [jest.fn(() => ENDED_STREAM_CALL), jest.fn()];
       const sink = { end } as unknown as StreamSink;
       bench.audit.stream(name, method)({ timeoutMs: 1, requireLeader: false }, sink);
       return { opened: method.mock.calls.length, ends: end.mock.calls };
     };
-    expect(open([kind], true, true)).toEqual({ opened: 0, ends: [[definite("audit-log-behind")]] });
+    expect(open([kind], true, true)).toEqual({ opened: 0, ends: [[definiteFailure("audit-log-behind")]] });
     const served = { opened: 1, ends: [] };
     expect(open(["write", "denied"], true, true)).toEqual(served);
     expect(open([kind], false, true)).toEqual(served);
@@ -248,7 +248,7 @@ describe("the audit of requests", () => {
 
   it("ends an open watch stream that asks for a new watcher while the log is behind", () => {
     const bench = new Bench({}, true);
-    const inner = { ...ENDED, receive: jest.fn(), cancel: jest.fn() };
+    const inner = { ...ENDED_STREAM_CALL, receive: jest.fn(), cancel: jest.fn() };
     const end = jest.fn();
     const open = bench.audit.stream("etcdserverpb.Watch/Watch", () => inner);
     const stream = open({ timeoutMs: 1, requireLeader: false }, { end } as unknown as StreamSink);
@@ -256,7 +256,7 @@ describe("the audit of requests", () => {
     stream.receive(etcdserverpb.WatchRequest.encode({ progressRequest: {} }).finish());
     expect(end).not.toHaveBeenCalled();
     stream.receive(etcdserverpb.WatchRequest.encode({ createRequest: { key: utf8("a") } }).finish());
-    expect(end.mock.calls).toEqual([[definite("audit-log-behind")]]);
+    expect(end.mock.calls).toEqual([[definiteFailure("audit-log-behind")]]);
     expect(inner.receive).toHaveBeenCalledTimes(1);
     expect(inner.cancel).toHaveBeenCalledTimes(1);
   });
@@ -272,7 +272,7 @@ describe("the audit of requests", () => {
       return undefined;
     });
     whole(batch, { timeoutMs: 1, requireLeader: false }, () => undefined);
-    bench.call("quorate.KV/Batch", batch, { kind: "failed", failure: definite("invalid-auth-token") });
+    bench.call("quorate.KV/Batch", batch, { kind: "failed", failure: definiteFailure("invalid-auth-token") });
     expect(bench.entries).toEqual([
       expect.objectContaining({ operation: "Put", user: "ann", outcome: "ok" }),
       expect.objectContaining({ operation: "Batch", keys: [{ do: "put", key: "a" }], outcome: "denied" }),
@@ -314,8 +314,8 @@ describe("the audit of requests", () => {
     const bench = new Bench();
     bench.audit.stream("v3electionpb.Election/Observe", (_context, sink) => {
       for (let responses = 0; responses < 2; responses += 1) sink.send(new Uint8Array(0));
-      sink.end(definite(code));
-      return ENDED;
+      sink.end(definiteFailure(code));
+      return ENDED_STREAM_CALL;
     })({ timeoutMs: 1, requireLeader: false }, { send: jest.fn(), end: jest.fn() } as unknown as StreamSink);
     expect(bench.entries.map(({ outcome }) => outcome)).toEqual(outcomes);
   });
@@ -456,7 +456,7 @@ describe("the secrets in requests", () => {
   );
   const prevKv = { key: utf8("a"), value: secret };
   const outcomes = fc.constantFrom<CallOutcome>(
-    { kind: "failed", failure: definite("permission-denied", SECRET) },
+    { kind: "failed", failure: definiteFailure("permission-denied", SECRET) },
     { kind: "failed", failure: unknownOutcome("timeout") },
     ok(PutResponse.encode({ header, prevKv }).finish()),
     ok(

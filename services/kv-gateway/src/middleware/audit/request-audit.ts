@@ -1,9 +1,9 @@
 import type { KeyRange } from "@quorate/mvcc";
 import { DecodeError, decodeHeaderRevision, type AuditKind } from "@quorate/protocol";
-import { contained, telemetryFailed, traceIdsOf } from "@quorate/telemetry";
+import { guardTelemetry, telemetryFailed, traceIdsOf } from "@quorate/telemetry";
 import type { Abandonable, ApiMethod, CallContext, CallObserver } from "../../call/api-method";
-import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
-import { ENDED, type StreamCall, type StreamMethod, type StreamSink } from "../../call/stream-method";
+import { definiteFailure, type FailureCode, type RequestFailure } from "../../call/request-failure";
+import { ENDED_STREAM_CALL, type StreamCall, type StreamMethod, type StreamSink } from "../../call/stream-method";
 import type { CallOutcome } from "../../call/routed-call";
 import type { AuditedRequest, AuditEntry, AuditOutcome } from "./audit-entry";
 import type { AuditFilter } from "./audit-filter";
@@ -42,13 +42,13 @@ export class RequestAudit {
     if (operation === undefined) return method;
     return (request, context, done) => {
       if (this.#mustRefuse(operation, request))
-        return void done({ kind: "failed", failure: definite("audit-log-behind") });
+        return void done({ kind: "failed", failure: definiteFailure("audit-log-behind") });
       const call = new AuditedCall(operation, context, this.dependencies);
       const pending = method(request, { ...context, observer: call }, (outcome) => {
         call.onOutcome(request, outcome);
         done(outcome);
       });
-      return pending && abandonable(pending, () => call.left(request));
+      return pending && abandonable(pending, () => call.onCallerLeft(request));
     };
   }
 
@@ -58,14 +58,14 @@ export class RequestAudit {
     const streamed = operation.streams === "requests" ? { ...operation, hasPartEntries: true as const } : operation;
     return (context, sink) => {
       if (this.#mustRefuse(operation, NO_REQUEST)) {
-        sink.end(definite("audit-log-behind"));
-        return ENDED;
+        sink.end(definiteFailure("audit-log-behind"));
+        return ENDED_STREAM_CALL;
       }
       const call = new AuditedCall(streamed, context, this.dependencies);
       let firstRequest: Uint8Array | undefined;
       const audited: StreamSink = {
         send: (response, followingBytes) => {
-          if (operation.streams === "endlessly") call.served(firstRequest ?? NO_REQUEST);
+          if (operation.streams === "endlessly") call.onStreamResponse(firstRequest ?? NO_REQUEST);
           return sink.send(response, followingBytes);
         },
         sendShared: (shared) => sink.sendShared(shared),
@@ -84,12 +84,12 @@ export class RequestAudit {
             return stream.receive(request);
           // Clients give up a watcher that is refused by itself, but they open a stream again after UNAVAILABLE.
           stream.cancel();
-          sink.end(definite("audit-log-behind"));
+          sink.end(definiteFailure("audit-log-behind"));
         },
         endOfRequests: () => stream.endOfRequests(),
         drained: () => stream.drained(),
         cancel: () => {
-          call.left(firstRequest ?? NO_REQUEST);
+          call.onCallerLeft(firstRequest ?? NO_REQUEST);
           stream.cancel();
         },
       } satisfies StreamCall;
@@ -102,7 +102,7 @@ export class RequestAudit {
 
   #mustRefuse(operation: NamedOperation, request: Uint8Array): boolean {
     if (!this.isRefusing) return false;
-    const needsEntry = contained("auditing", () => {
+    const needsEntry = guardTelemetry("auditing", () => {
       const kind = kindOf(operation, request);
       return kind !== undefined && this.dependencies.filter.wantsOperation(operation.name, kind);
     });
@@ -178,7 +178,7 @@ class AuditedCall implements CallObserver {
   }
 
   /** Called when an endless stream sends a response. After the first one, only the loss of its permission gets a further entry. */
-  served(request: Uint8Array): void {
+  onStreamResponse(request: Uint8Array): void {
     if (this.#isFinished || this.#hasSentResponse) return;
     this.#finish(request, { outcome: "ok" });
     this.#hasSentResponse = true;
@@ -192,7 +192,7 @@ class AuditedCall implements CallObserver {
   }
 
   /** Called when the caller stops waiting. Its request may have been carried out. */
-  left(request: Uint8Array): void {
+  onCallerLeft(request: Uint8Array): void {
     if (this.#isFinished || this.operation.hasPartEntries === true) return;
     this.#isFinished = true;
     this.#finish(request, { outcome: "unknown", error: "caller-left" });
@@ -236,7 +236,7 @@ class AuditedCall implements CallObserver {
       if (error instanceof DecodeError && result.outcome !== "ok") return;
       telemetryFailed("auditing", error);
       // Whether the filter wants it may be unknown. An entry too many does less harm than a missing one.
-      contained("auditing", () => this.#write({ incomplete: true }, 0, result));
+      guardTelemetry("auditing", () => this.#write({ incomplete: true }, 0, result));
     }
   }
 

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, equalBytes, type ActorRef, type Clock, type Timer, messageOf } from "@quorate/base";
 import { AccessControl, authVersionOf, decodeAuth } from "@quorate/auth";
 import { toSafeCounter, decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/protocol";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberDirectory } from "../../routing/member-directory";
 import type { NodeQueries } from "../../routing/node-queries";
@@ -54,9 +54,9 @@ export class AuthView {
     private readonly clock: Clock,
     private readonly linearizable: ActorRef<ReadCall>,
     private readonly serializable: ActorRef<ReadCall>,
-    private readonly tracker: Pick<LeaderTracker, "leader" | "isLeaderless">,
+    private readonly tracker: Pick<LeaderTracker, "leader" | "isLeaderMissing">,
     private readonly directory: Pick<MemberDirectory, "homeMember" | "knownMembers" | "isLearner">,
-    private readonly queries: Pick<NodeQueries, "status" | "confirm">,
+    private readonly queries: Pick<NodeQueries, "status" | "readBarrier">,
   ) {}
 
   /** Begins to follow changes. */
@@ -100,7 +100,7 @@ export class AuthView {
     let pendingCount = members.length;
     if (pendingCount === 0) return done();
     for (const member of members)
-      this.queries.confirm(member, RECENT_TIMEOUT_MS, () => {
+      this.queries.readBarrier(member, RECENT_TIMEOUT_MS, () => {
         pendingCount -= 1;
         if (pendingCount === 0) done();
       });
@@ -123,7 +123,7 @@ export class AuthView {
   currentOrKnown(done: (result: AuthSnapshot | RequestFailure, isCurrent: boolean) => void): void {
     const fallBackToKnown = (): void =>
       this.known((result) => done("code" in result ? result : { ...result, header: {} }, false));
-    if (this.tracker.isLeaderless) return fallBackToKnown();
+    if (this.tracker.isLeaderMissing) return fallBackToKnown();
     // The timeout is needed because a killed leader still counts as the leader until a write to it fails.
     this.#read("linearizable", LOGIN_TIMEOUT_MS, (result) => ("code" in result ? fallBackToKnown() : done(result, true)));
   }
@@ -219,7 +219,7 @@ export class AuthView {
     const before = this.#access;
     const call: ReadCall = new RoutedCall({
       kind: "auth",
-      isUnseen: isRevisionHidden,
+      isRevisionHidden,
       bytes: EMPTY_BYTES,
       startedAt,
       deadline: startedAt + timeoutMs,
@@ -237,7 +237,7 @@ export class AuthView {
           const cached = equalBytes(row, this.#encodedState) ? this.#access : undefined;
           received = { access: cached ?? new AccessControl(decodeAuth(row)), row, header: header ?? {} };
         } catch (error) {
-          return done(definite("internal", `cannot read the users of the cluster: ${messageOf(error)}`));
+          return done(definiteFailure("internal", `cannot read the users of the cluster: ${messageOf(error)}`));
         }
         // Older users come from a member that lags, or from a restored cluster. Only a linearizable read tells which.
         const isOlder = this.knows(authVersionOf(received.access.state) + 1);

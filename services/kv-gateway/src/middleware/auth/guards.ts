@@ -1,9 +1,9 @@
 import { DecodeError, type Permission } from "@quorate/protocol";
 import type { Abandonable, ApiMethod, CallContext, ResponseCallback } from "../../call/api-method";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
-import type { Login } from "./login";
+import type { Authenticator } from "./login";
 import { failureFor, requiredFreshness, checkPermission, type Freshness, type AuthenticatedCaller } from "./permissions";
 
 /** A member's errors that may only mean that this gateway doesn't know the newest users and roles. */
@@ -13,7 +13,7 @@ const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([
 ]);
 
 /** Wraps a method so that it admits only callers with `permission`, and passes their identity on to the members. */
-export function guardedMethod(permission: Permission, method: ApiMethod, login: Login): ApiMethod {
+export function guardedMethod(permission: Permission, method: ApiMethod, login: Authenticator): ApiMethod {
   if (permission === "anyone") return method;
   return (request, context, done) => {
     if (!login.isNeeded(permission, context)) return method(request, context, done);
@@ -24,7 +24,7 @@ export function guardedMethod(permission: Permission, method: ApiMethod, login: 
 }
 
 interface GuardedRequest {
-  readonly login: Login;
+  readonly login: Authenticator;
   readonly request: Uint8Array;
   readonly context: CallContext;
   readonly done: ResponseCallback;
@@ -45,9 +45,9 @@ class GuardedCall implements Abandonable {
 
   start(): void {
     const { login, context } = this.fields;
-    if (this.#needsNoLeader && login.admitsToHealth(context)) {
+    if (this.#needsNoLeader && login.hasHealthToken(context)) {
       if (this.permission === "last-known-root" && !login.isHealthTokenOfRoot(context))
-        return this.fields.done({ kind: "failed", failure: definite("permission-denied") });
+        return this.fields.done({ kind: "failed", failure: definiteFailure("permission-denied") });
       // Without a caller, the method reveals nothing that is only for root.
       this.#call = this.method(this.fields.request, context, this.fields.done);
       return;
@@ -83,10 +83,10 @@ class GuardedCall implements Abandonable {
     let refusal: RequestFailure | undefined;
     try {
       const error = checkPermission(this.permission, request, result);
-      refusal = error === undefined ? undefined : definite(error.code);
+      refusal = error === undefined ? undefined : definiteFailure(error.code);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
-      refusal = definite("malformed", error.message);
+      refusal = definiteFailure("malformed", error.message);
     }
     if (refusal !== undefined) {
       // The member may lag behind a change that admits the caller.
@@ -111,10 +111,10 @@ class GuardedCall implements Abandonable {
 const NO_REQUEST = new Uint8Array(0);
 
 /** Wraps a stream method so that it admits only callers with `permission`, and passes their identity on to the members. */
-export function guardedStream(permission: Permission, method: StreamMethod, login: Login): StreamMethod {
+export function guardedStream(permission: Permission, method: StreamMethod, login: Authenticator): StreamMethod {
   if (permission === "anyone") return method;
   return (originalContext, sink) => {
-    const context = { ...originalContext, watchable: login.watchable(originalContext) };
+    const context = { ...originalContext, watchable: login.watchableRanges(originalContext) };
     // As in etcd, every caller may open a stream of watches. Each watch gets its own refusal.
     if (permission === "watch" || !login.isNeeded(permission, context)) return method(context, sink);
     const stream = new GuardedStream(permission, method, login, context, sink);
@@ -132,7 +132,7 @@ class GuardedStream implements StreamCall {
   constructor(
     private readonly permission: Permission,
     private readonly method: StreamMethod,
-    private readonly login: Login,
+    private readonly login: Authenticator,
     private readonly context: CallContext,
     private readonly sink: StreamSink,
   ) {}
@@ -173,7 +173,7 @@ class GuardedStream implements StreamCall {
     this.context.trace?.identified(result.caller?.user ?? "");
     const refusal = checkPermission(this.permission, NO_REQUEST, result);
     if (refusal !== undefined) {
-      if (isCurrent) return this.#refuse(definite(refusal.code));
+      if (isCurrent) return this.#refuse(definiteFailure(refusal.code));
       return this.login.identify(this.context, "current", (current) => this.#open(current, true));
     }
     const { caller } = result;

@@ -2,18 +2,18 @@ import { WatchRights, ROOT, type AccessControl, type AccessErrorCode, type Calle
 import type { Permission } from "@quorate/protocol";
 import { authenticateCaller, type TokenProvider } from "@quorate/tokens";
 import type { CallContext, WatchableRanges } from "../../call/api-method";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { AuthView } from "./auth-view";
 import { userOfHealthToken } from "./health-token";
 import { requiredFreshness, type Freshness, type AuthenticatedCaller } from "./permissions";
 
 /** Finds out who sent a request. */
-export class Login {
+export class Authenticator {
   constructor(
     private readonly view: AuthView,
     private readonly tokens: TokenProvider,
-    private readonly tracker: Pick<LeaderTracker, "isLeaderless">,
+    private readonly tracker: Pick<LeaderTracker, "isLeaderMissing">,
     private readonly wallClock: () => number,
   ) {}
 
@@ -25,7 +25,7 @@ export class Login {
   }
 
   /** True if the caller has a valid health token. */
-  admitsToHealth({ token, observer, trace }: CallContext): boolean {
+  hasHealthToken({ token, observer, trace }: CallContext): boolean {
     const state = this.view.access?.state;
     if (token === undefined || state === undefined) return false;
     const user = userOfHealthToken(state, token, this.wallClock());
@@ -46,7 +46,7 @@ export class Login {
   /** Identifies the caller, by users and roles of the requested freshness. With "known" it completes at once, except after a start or a change. */
   identify(context: CallContext, freshness: Freshness, done: (result: AuthenticatedCaller | RequestFailure) => void): void {
     const waits = freshness === "current" || this.view.access === undefined;
-    if (waits && context.requireLeader && this.tracker.isLeaderless) return done(definite("no-leader"));
+    if (waits && context.requireLeader && this.tracker.isLeaderMissing) return done(definiteFailure("no-leader"));
     this.view[freshness]((result) => {
       if ("code" in result) return done(result);
       const { access } = result;
@@ -54,12 +54,12 @@ export class Login {
       if (typeof caller !== "string") done({ access, caller });
       // Only the newest users and roles can prove that a token is invalid.
       else if (freshness !== "current") this.identify(context, "current", done);
-      else done(definite(caller));
+      else done(definiteFailure(caller));
     });
   }
 
   /** The ranges that the caller may watch, now and after each change of users and roles. */
-  watchable(context: CallContext): WatchableRanges {
+  watchableRanges(context: CallContext): WatchableRanges {
     const { observer } = context;
     const rights = new WatchRights((access) => {
       const caller = this.#callerOf(access, context);
@@ -67,9 +67,9 @@ export class Login {
       return caller;
     });
     return {
-      knows: (version) => this.view.knows(version),
+      knowsAuthVersion: (version) => this.view.knows(version),
       whenCurrent: (version, done) => this.view.whenCurrent(version, done),
-      user: () => this.view.access && rights.userUnder(this.view.access),
+      user: () => this.view.access && rights.currentUser(this.view.access),
       checkNewWatch: (range) => {
         const code =
           this.view.access === undefined ? "no-leader" : rights.checkNewWatch(this.view.access, [range]);

@@ -34,17 +34,17 @@ export interface PasswordComparison {
   readonly hash: string;
   readonly requestBytes: number;
   /** Called when a thread is free. False: the comparison is dropped without a response. */
-  readonly isWanted: () => boolean;
+  readonly shouldProceed: () => boolean;
 }
 
 interface WaitingTask {
-  readonly isWanted?: () => boolean;
+  readonly shouldProceed?: () => boolean;
   readonly task: PasswordTask;
   readonly done: (result: string | boolean | undefined) => void;
 }
 
 /** Hashes passwords in a pool of threads, which leaves half of the CPUs to other work. Clients are queued fairly. */
-export class Passwords {
+export class PasswordHasher {
   readonly #threadsMax = Math.min(THREADS_MAX, Math.max(1, Math.floor(availableParallelism() / 2)));
   readonly #waiting = new FairQueue<WaitingTask>();
   readonly #idle: Worker[] = [];
@@ -73,13 +73,13 @@ export class Passwords {
    * @returns False if too many passwords wait. Then `done` isn't called.
    */
   compare(
-    { client, password, hash, requestBytes, isWanted: shouldProceed }: PasswordComparison,
+    { client, password, hash, requestBytes, shouldProceed }: PasswordComparison,
     done: (isMatch: boolean) => void,
   ): boolean {
     // A longer text would take longer, and its end doesn't matter.
     const task = { password: password.slice(0, PASSWORD_BYTES_MAX + 1), hash, cost: this.options.cost };
     const slots = 1 + Math.floor(requestBytes / SLOT_BYTES);
-    return this.#enqueue(client, { task, isWanted: shouldProceed, done: (result) => done(result === true) }, slots);
+    return this.#enqueue(client, { task, shouldProceed, done: (result) => done(result === true) }, slots);
   }
 
   /** Fails all waiting and running tasks, and stops the threads. */
@@ -106,7 +106,7 @@ export class Passwords {
     while (this.#running.size < this.#threadsMax) {
       const next = this.#waiting.shift();
       if (next === undefined) return;
-      if (next.isWanted?.() === false) continue;
+      if (next.shouldProceed?.() === false) continue;
       const worker = this.#idle.pop() ?? this.#start();
       this.#running.set(worker, next);
       worker.postMessage(next.task);

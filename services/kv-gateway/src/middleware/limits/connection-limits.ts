@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { systemClock, type Clock, type Instant } from "@quorate/base";
-import { openFilesMax, PROCESS_FILES } from "@quorate/telemetry";
+import { openFilesMax, FILE_DESCRIPTORS } from "@quorate/telemetry";
 import type { LimitListener } from "./limit-counters";
 
 export interface ConnectionLimitsOptions {
@@ -18,7 +18,7 @@ export interface ConnectionLimitsOptions {
  * - "refused": it is over a limit, and its client gets an error.
  * - "dropped": so many clients are getting that error that this one is just disconnected.
  */
-export type Admission = "served" | "refused" | "dropped";
+export type ConnectionAdmission = "served" | "refused" | "dropped";
 
 /** The fraction of all connections that one address may use, so that others can still connect. */
 const ADDRESS_FRACTION_MAX = 0.9;
@@ -42,7 +42,7 @@ export class ConnectionLimits {
 
   constructor(
     private readonly options: ConnectionLimitsOptions,
-    private readonly reached: LimitListener,
+    private readonly limitReached: LimitListener,
     private readonly clock: Pick<Clock, "now"> = systemClock,
   ) {
     const { connectionsMax, addressConnectionsMax } = options;
@@ -56,18 +56,18 @@ export class ConnectionLimits {
   }
 
   /** Counts an accepted connection until it is closed. */
-  admit(socket: Socket): Admission {
+  admit(socket: Socket): ConnectionAdmission {
     // A Unix socket has no address. All its clients are on this machine.
     const { remoteAddress: address = "" } = socket;
     const addressCount = this.#byAddress.get(address) ?? 0;
     const isFull = this.#count >= this.options.connectionsMax && !this.#dropOldestPending();
     const isAddressFull = address !== "" && addressCount >= this.#addressMax && !this.#dropOldestPending(address);
     if (isFull || isAddressFull) {
-      this.reached(isFull ? "connections" : "address-connections");
+      this.limitReached(isFull ? "connections" : "address-connections");
       return this.#refuse(socket);
     }
     if (!this.#reserveDescriptor(socket)) {
-      this.reached("connections");
+      this.limitReached("connections");
       return this.#refuse(socket);
     }
     this.#count += 1;
@@ -93,8 +93,8 @@ export class ConnectionLimits {
   }
 
   /** Counts a client that has sent nothing for too long. */
-  tooLate(): void {
-    this.reached("first-bytes");
+  countFirstBytesTimeout(): void {
+    this.limitReached("first-bytes");
   }
 
   /**
@@ -108,7 +108,7 @@ export class ConnectionLimits {
       if (address !== undefined && socket.remoteAddress !== address) continue;
       if (this.clock.now() - since < PENDING_MS_MIN) return false;
       this.#pending.delete(socket);
-      this.reached("silent-connections");
+      this.limitReached("silent-connections");
       socket.destroy();
       return true;
     }
@@ -117,13 +117,13 @@ export class ConnectionLimits {
 
   /** Reserves a file descriptor. A dropped connection frees its own only a moment later, so the new one borrows from the reserve. */
   #reserveDescriptor(socket: Socket): boolean {
-    if (PROCESS_FILES.admit(socket, this.options.isForMonitoring === true ? "monitoring" : "client"))
+    if (FILE_DESCRIPTORS.admit(socket, this.options.isForMonitoring === true ? "monitoring" : "client"))
       return true;
-    return this.#dropOldestPending() && PROCESS_FILES.admit(socket, "monitoring");
+    return this.#dropOldestPending() && FILE_DESCRIPTORS.admit(socket, "monitoring");
   }
 
-  #refuse(socket: Socket): Admission {
-    if (this.#refused >= REFUSED_MAX || !PROCESS_FILES.admit(socket, "refusal")) return "dropped";
+  #refuse(socket: Socket): ConnectionAdmission {
+    if (this.#refused >= REFUSED_MAX || !FILE_DESCRIPTORS.admit(socket, "refusal")) return "dropped";
     this.#refused += 1;
     socket.once("close", () => (this.#refused -= 1));
     return "refused";

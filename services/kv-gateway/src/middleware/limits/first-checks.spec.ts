@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
-import { ENDED, type StreamSink } from "../../call/stream-method";
-import { checkedFirst, streamCheckedFirst } from "./first-checks";
+import { ENDED_STREAM_CALL, type StreamSink } from "../../call/stream-method";
+import { withFirstChecks, streamWithFirstChecks } from "./first-checks";
 
 const CONTEXT = { timeoutMs: Infinity, requireLeader: false };
 const BUG = new Error("bug");
@@ -12,7 +12,7 @@ const fails = (): never => {
 function call(method: ApiMethod, compares: number) {
   const [done, metBug] = [jest.fn(), jest.fn()];
   const request = etcdserverpb.TxnRequest.encode({ compare: Array(compares).fill({}) }).finish();
-  checkedFirst(method, "etcdserverpb.TxnRequest", { entriesMax: 10, metBug })(request, CONTEXT, done);
+  withFirstChecks(method, "etcdserverpb.TxnRequest", { entriesMax: 10, onBug: metBug })(request, CONTEXT, done);
   return { outcomes: done.mock.calls.flat(), bugs: metBug.mock.calls.flat() };
 }
 
@@ -42,9 +42,9 @@ describe("the first checks", () => {
     [11, "message-too-large", []],
   ])("end a stream whose request has %d entries: %s", (filters, code, bugs) => {
     const [end, cancel, metBug] = [jest.fn(), jest.fn(), jest.fn()];
-    const checks = { entriesMax: 10, metBug };
-    const method = streamCheckedFirst(
-      () => ({ ...ENDED, receive: fails, cancel }),
+    const checks = { entriesMax: 10, onBug: metBug };
+    const method = streamWithFirstChecks(
+      () => ({ ...ENDED_STREAM_CALL, receive: fails, cancel }),
       "etcdserverpb.WatchRequest",
       checks,
     );

@@ -1,7 +1,7 @@
-import { hasMoreEntries, REQUEST_LISTS, type Lists } from "@quorate/protocol";
+import { hasMoreEntries, REQUEST_LISTS, type ListFields } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
-import { definite, unknownOutcome, type RequestFailure } from "../../call/request-failure";
-import { ENDED, type StreamCall, type StreamMethod } from "../../call/stream-method";
+import { definiteFailure, unknownOutcome, type RequestFailure } from "../../call/request-failure";
+import { ENDED_STREAM_CALL, type StreamCall, type StreamMethod } from "../../call/stream-method";
 
 // The checks that run before anything else reads a request, even before the audit log and authentication.
 
@@ -9,7 +9,7 @@ export interface FirstChecks {
   /** The most entries in all lists of a request. */
   readonly entriesMax: number;
   /** Is called with an exception that reading a request has caused. That request fails, and the gateway keeps serving. */
-  readonly metBug: (error: unknown) => void;
+  readonly onBug: (error: unknown) => void;
 }
 
 const BUG_MESSAGE = "quorate: this request has met a bug of the server, whose log has the details";
@@ -17,8 +17,8 @@ const BUG_MESSAGE = "quorate: this request has met a bug of the server, whose lo
 /** Returns the failure for a request of this type with too many entries. */
 export function tooManyEntries(type: string, entriesMax: number): RequestFailure {
   return type === "etcdserverpb.TxnRequest"
-    ? definite("too-many-operations")
-    : definite("message-too-large", `quorate: the lists of a request may have ${entriesMax} entries`);
+    ? definiteFailure("too-many-operations")
+    : definiteFailure("message-too-large", `quorate: the lists of a request may have ${entriesMax} entries`);
 }
 
 /**
@@ -26,11 +26,11 @@ export function tooManyEntries(type: string, entriesMax: number): RequestFailure
  *
  * @param type The full name of the request's message.
  */
-export function checkedFirst(
+export function withFirstChecks(
   method: ApiMethod,
   type: string,
-  { entriesMax, metBug: onBug }: FirstChecks,
-  lists: Lists | undefined = REQUEST_LISTS[type],
+  { entriesMax, onBug }: FirstChecks,
+  lists: ListFields | undefined = REQUEST_LISTS[type],
 ): ApiMethod {
   return (request, context, done) => {
     if (lists !== undefined && hasMoreEntries(request, lists, entriesMax))
@@ -51,11 +51,11 @@ export function checkedFirst(
 }
 
 /** Wraps a stream method so that each of its requests passes the first checks. */
-export function streamCheckedFirst(method: StreamMethod, type: string, checks: FirstChecks): StreamMethod {
-  const { entriesMax, metBug: onBug } = checks;
+export function streamWithFirstChecks(method: StreamMethod, type: string, checks: FirstChecks): StreamMethod {
+  const { entriesMax, onBug } = checks;
   const lists = REQUEST_LISTS[type];
   return (context, sink) => {
-    let call: StreamCall = ENDED;
+    let call: StreamCall = ENDED_STREAM_CALL;
     const abort = (failure: RequestFailure): void => {
       sink.end(failure);
       call.cancel();
@@ -65,7 +65,7 @@ export function streamCheckedFirst(method: StreamMethod, type: string, checks: F
         work();
       } catch (error) {
         onBug(error);
-        abort(definite("internal", BUG_MESSAGE));
+        abort(definiteFailure("internal", BUG_MESSAGE));
       }
     };
     contain(() => (call = method(context, sink)));

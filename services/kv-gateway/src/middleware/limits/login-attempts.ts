@@ -20,7 +20,7 @@ export class LoginAttempts {
   }
 
   /** Records a wrong password. */
-  failed(user: string, address: string): void {
+  recordFailure(user: string, address: string): void {
     const now = this.clock.now();
     this.#byUser.take(keyOf(user, address), now);
     this.#byAddress.take(address, now);

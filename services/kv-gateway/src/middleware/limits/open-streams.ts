@@ -1,7 +1,7 @@
 import type { ClientMemory } from "@quorate/memory";
-import { definite } from "../../call/request-failure";
+import { definiteFailure } from "../../call/request-failure";
 import { flowOfCall } from "../../call/shares";
-import { ENDED, type StreamMethod } from "../../call/stream-method";
+import { ENDED_STREAM_CALL, type StreamMethod } from "../../call/stream-method";
 
 /** The memory of an open call, from its HTTP/2 stream to its method. */
 const STREAM_BYTES = 5 * 1024;
@@ -14,13 +14,13 @@ export function withinMemory(name: string, method: StreamMethod, memory: ClientM
     const flow = [client, `${connection} ${name}`] as const;
     const refusal = memory.findRefusal(flow, STREAM_BYTES);
     if (refusal !== undefined) {
-      sink.end(definite("too-many-streams", refusal));
-      return ENDED;
+      sink.end(definiteFailure("too-many-streams", refusal));
+      return ENDED_STREAM_CALL;
     }
-    memory.count(flow, STREAM_BYTES);
+    memory.charge(flow, STREAM_BYTES);
     let isOpen = true;
     const ended = (): void => {
-      if (isOpen) memory.count(flow, -STREAM_BYTES);
+      if (isOpen) memory.charge(flow, -STREAM_BYTES);
       isOpen = false;
     };
     const call = method(context, {

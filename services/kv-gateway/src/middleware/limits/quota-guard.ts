@@ -25,7 +25,7 @@ export class QuotaGuard {
   readonly rates: RateQuotas;
   readonly watchers: WatcherQuotas;
   /** Counts the quota changes that this gateway makes or is notified of. */
-  changes = 0;
+  changeCount = 0;
   /** The cached watcher limits by user; `undefined` after the quotas have changed. */
   #watcherLimits: Map<string, number> | undefined;
   #subscription: Subscription | undefined;
@@ -63,7 +63,7 @@ export class QuotaGuard {
   }
 
   /** Wraps QuotaSet or QuotaRemove so that the other gateways are notified of the change at once. One that misses the notification learns of it within seconds. */
-  announcing(change: "set" | "remove", method: ApiMethod): ApiMethod {
+  withBroadcast(change: "set" | "remove", method: ApiMethod): ApiMethod {
     return (request, context, done) =>
       method(request, context, (outcome) => {
         if (outcome.kind === "ok") {
@@ -71,7 +71,7 @@ export class QuotaGuard {
             change === "set"
               ? QuotaSetResponse.decode(outcome.bytes).quota
               : QuotaRemoveRequest.decode(request);
-          this.changes += 1;
+          this.changeCount += 1;
           this.#broadcast({ changedQuota: { sender: this.id, quota: Quota.encode(quota ?? {}).finish() } });
         }
         done(outcome);
@@ -81,8 +81,8 @@ export class QuotaGuard {
   #onMessage(payload: Uint8Array): void {
     const { rates, changedQuota } = decodeMessage("TokenUses", Message, payload);
     if (changedQuota?.quota != null && changedQuota.sender !== this.id) {
-      this.changes += 1;
-      this.dependencies.view.changed(
+      this.changeCount += 1;
+      this.dependencies.view.applyChange(
         quotaDefinitionFromWire(decodeMessage("Quota", Quota, copyBytes(changedQuota.quota))),
       );
     }

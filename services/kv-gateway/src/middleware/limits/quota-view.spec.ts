@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import { quorate } from "@quorate/protocol";
 import { liveQuotaDigest, type QuotaDefinition } from "@quorate/state-machine";
-import { definite } from "../../call/request-failure";
+import { definiteFailure } from "../../call/request-failure";
 import type { ReadCall } from "../../call/routed-call";
 import { QuotaView } from "./quota-view";
 
@@ -39,7 +39,7 @@ describe("a gateway's view of quotas", () => {
     bench.view.onDigest(0);
     expect(bench.reads).toEqual([]);
     bench.view.onDigest(digestOf(A, ANN));
-    bench.reads.shift()!.fail(definite("timeout"));
+    bench.reads.shift()!.fail(definiteFailure("timeout"));
     bench.view.onDigest(digestOf(A, ANN));
     bench.respond([A], utf8("next"));
     bench.respond([ANN]);
@@ -63,8 +63,8 @@ describe("a gateway's view of quotas", () => {
   it("keeps its own changes that an earlier read lacks", () => {
     const bench = new Bench();
     bench.view.onDigest(digestOf(A));
-    bench.view.changed(B);
-    bench.view.changed({ ...A, limits: {} });
+    bench.view.applyChange(B);
+    bench.view.applyChange({ ...A, limits: {} });
     bench.respond([A]);
     bench.view.onDigest(digestOf(B));
     expect([bench.names, bench.reads]).toEqual([["b"], []]);

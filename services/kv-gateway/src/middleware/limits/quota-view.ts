@@ -48,7 +48,7 @@ export class QuotaView {
   }
 
   /** Applies a change of a quota without a reload, and keeps the object. A quota without limits was removed. */
-  changed(quota: QuotaDefinition): void {
+  applyChange(quota: QuotaDefinition): void {
     this.#changesDuringReload?.push(quota);
     const before = this.#digest;
     this.#set(quota);
@@ -60,7 +60,7 @@ export class QuotaView {
     const startedAt = this.clock.now();
     const call: ReadCall = new RoutedCall({
       kind: "quotas",
-      isUnseen: true,
+      isRevisionHidden: true,
       bytes: encodeQuotaQuery({ from }, true),
       startedAt,
       deadline: startedAt + this.requestTimeoutMs,

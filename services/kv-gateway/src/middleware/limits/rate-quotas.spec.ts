@@ -21,7 +21,7 @@ function build(quotas: Readonly<Record<string, QuotaLimits>>) {
   const clock = new VirtualTime();
   const view = new QuotaView(1000, clock, { tell: () => undefined });
   const set = (name: string, limits: QuotaLimits): void =>
-    view.changed(
+    view.applyChange(
       name.endsWith("/")
         ? { prefix: utf8(name), user: "", limits }
         : { prefix: EMPTY_BYTES, user: name, limits },

@@ -1,7 +1,7 @@
 import type { AccessControl, Caller } from "@quorate/auth";
 import { binaryString, type Clock, type Timer } from "@quorate/base";
 import { RateLimit } from "@quorate/fair";
-import type { KeptValue, RequestOp } from "@quorate/mvcc";
+import type { RewrittenValue, RequestOp } from "@quorate/mvcc";
 import type { QuotaDefinition, QuotaSubject } from "@quorate/state-machine";
 import { quotaExceeded, type RequestFailure } from "../../call/request-failure";
 import type { QuotaView } from "./quota-view";
@@ -58,14 +58,14 @@ export class RateQuotas {
   }
 
   /** True if a write rate applies to a put of this write. */
-  limits(write: RequestOp, caller: Caller | undefined): boolean {
+  appliesTo(write: RequestOp, caller: Caller | undefined): boolean {
     const costs: Costs = new Map();
     this.#addCosts(costs, write, caller);
     return costs.size > 0;
   }
 
   /** Counts the values that a completed write has stored beyond those of its request. Later writes wait for that debt. */
-  charge(rewrittenValues: readonly KeptValue[], caller: Caller | undefined): void {
+  charge(rewrittenValues: readonly RewrittenValue[], caller: Caller | undefined): void {
     const costs: Costs = new Map();
     for (const { key, bytes } of rewrittenValues) this.#addPut(costs, key, bytes, caller);
     if (costs.size > 0) this.#charge(costs, this.dependencies.clock.now());
@@ -125,10 +125,10 @@ export class RateQuotas {
   #addPut(costs: Costs, key: Uint8Array, bytes: number, caller: Caller | undefined): void {
     const { view, access } = this.dependencies;
     addCost(costs, this.#getOrCreateRate(caller && view.users.get(caller.user), "writeRate"), bytes);
-    let entry = view.prefixes.size === 0 ? undefined : view.prefixes.innermost(key);
+    let entry = view.prefixes.size === 0 ? undefined : view.prefixes.longestMatch(key);
     // A member will refuse a put without permission. It must not use up the rate of those who may write here.
     if (entry === undefined || access()?.checkWrite(caller, { key, rangeEnd: undefined })) return;
-    for (; entry !== undefined; entry = entry.outer)
+    for (; entry !== undefined; entry = entry.parent)
       addCost(costs, this.#getOrCreateRate(entry.value, "writeRate"), bytes);
   }
 

@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import { etcdserverpb } from "@quorate/protocol";
-import { definite } from "../../call/request-failure";
+import { definiteFailure } from "../../call/request-failure";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
 import { RequestRates } from "./request-rates";
@@ -54,7 +54,7 @@ describe("RequestRates", () => {
 
   it("refuse nothing by a quota that frees room, renews a lease or changes a quota", () => {
     const refused = jest.fn();
-    const quotas = { admitRequest: () => definite("quota-exceeded") };
+    const quotas = { admitRequest: () => definiteFailure("quota-exceeded") };
     const flags = { userRequestRate: 0, connectionRequestRate: 0 };
     const limits = new RequestRates(flags, new VirtualTime(), () => undefined, {
       quotas,

@@ -1,11 +1,11 @@
 import type { Clock } from "@quorate/base";
 import { RateLimit } from "@quorate/fair";
 import { isSingleKey, type TxnRequest } from "@quorate/mvcc";
-import { tryDecode, operationNamed } from "@quorate/protocol";
+import { tryDecode, findOperation } from "@quorate/protocol";
 import { decodeTxnRequest } from "@quorate/wire";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import { tooManyRequests, type RequestFailure } from "../../call/request-failure";
-import { type StreamMethod, ENDED } from "../../call/stream-method";
+import { type StreamMethod, ENDED_STREAM_CALL } from "../../call/stream-method";
 import type { LimitListener } from "./limit-counters";
 import type { ActivityMeter } from "../metrics/activity-meter";
 import type { RateQuotas } from "./rate-quotas";
@@ -45,7 +45,7 @@ export class RequestRates {
    * @param name The full name of the method, such as `etcdserverpb.KV/Range`.
    */
   method(name: string, method: ApiMethod): ApiMethod {
-    const rate = operationNamed(name)?.rate;
+    const rate = findOperation(name)?.rate;
     const hasQuotas = rate !== "outside-quotas";
     if (rate === "unlimited" || (!this.isOn && !hasQuotas)) return method;
     return (request, context, done) => {
@@ -59,13 +59,13 @@ export class RequestRates {
   }
 
   stream(name: string, method: StreamMethod): StreamMethod {
-    if (operationNamed(name)?.rate === "unlimited") return method;
+    if (findOperation(name)?.rate === "unlimited") return method;
     return (context, sink) => {
       const failure = this.#checkFlagLimits(context) ?? this.#checkQuota(context);
       if (failure === undefined) return method(context, sink);
       this.dependencies.activity.refused(context, failure);
       sink.end(failure);
-      return ENDED;
+      return ENDED_STREAM_CALL;
     };
   }
 

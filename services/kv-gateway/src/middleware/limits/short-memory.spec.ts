@@ -3,10 +3,10 @@ import { VirtualTime } from "@quorate/base";
 import { LargeRequests } from "@quorate/memory";
 import { StreamPacer } from "./stream-pacer";
 import { SlowReaders } from "./slow-readers";
-import { ENDED, type StreamSink } from "../../call/stream-method";
+import { ENDED_STREAM_CALL, type StreamSink } from "../../call/stream-method";
 
 const MIB = 1024 * 1024;
-const pressure = (isShort: boolean, isFull = false) => ({ isShort, isFull, took: () => undefined });
+const pressure = (isShort: boolean, isFull = false) => ({ isUnderPressure: isShort, isCritical: isFull, recordAllocation: () => undefined });
 
 describe("StreamPacer", () => {
   it("lets watch streams send in turns while memory is short, until all have sent", () => {
@@ -20,7 +20,7 @@ describe("StreamPacer", () => {
         while (left-- > 0 && paced.send(new Uint8Array(100_000)));
       };
       drained();
-      return { ...ENDED, drained };
+      return { ...ENDED_STREAM_CALL, drained };
     });
     for (let stream = 0; stream < 20; stream += 1) open({ timeoutMs: 1000, requireLeader: false }, sink);
     expect(sent).toBeLessThan(30);
@@ -32,7 +32,7 @@ describe("StreamPacer", () => {
     const guard = new StreamPacer(pressure(true), new VirtualTime(), () => undefined);
     const running: { readonly name: string; readonly end: () => void }[] = [];
     const open = guard.stream("etcdserverpb.KV/RangeStream", ({ client }, sink) => ({
-      ...ENDED,
+      ...ENDED_STREAM_CALL,
       receive: () => void running.push({ name: client!.address, end: () => sink.end() }),
     }));
     const calls = ["a:1", "a:1", "a:1", "a:1", "a:1", "a:1", "left:1", "b:1"].map((address) => {
@@ -63,7 +63,7 @@ describe("LargeRequests", () => {
         admit: () => void (request.state = "admitted"),
         giveUp: () => void (request.state = "refused"),
       };
-      line.enter(request, bytes, [client, "1"]);
+      line.enqueue(request, bytes, [client, "1"]);
       return request;
     };
     return { time, line, enter };
@@ -73,14 +73,14 @@ describe("LargeRequests", () => {
     const { line, enter } = build();
     const all = [enter(MIB), enter(5 * MIB), enter(MIB)];
     expect(all.map(({ state }) => state)).toEqual(["admitted", "waits", "waits"]);
-    line.leave(all[0]!);
+    line.release(all[0]!);
     expect(all.map(({ state }) => state)).toEqual(["admitted", "admitted", "waits"]);
   });
 
   it("admits the request of another client before those of a flood", () => {
     const { line, enter } = build();
     const all = [enter(2 * MIB), enter(2 * MIB), enter(2 * MIB), enter(MIB, false, "b")];
-    line.leave(all[0]!);
+    line.release(all[0]!);
     expect(all.slice(1).map(({ state }) => state)).toEqual(["waits", "waits", "admitted"]);
   });
 
@@ -141,7 +141,7 @@ describe("SlowReaders", () => {
     clock.advance(10_000);
     expect(timers.mock.calls.length).toBeLessThan(25);
     Object.assign(memory, pressure(true, true));
-    readers.hurry();
+    readers.checkNow();
     clock.advance(300);
     expect(connection.destroy).toHaveBeenCalledTimes(1);
   });

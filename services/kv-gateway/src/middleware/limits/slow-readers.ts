@@ -1,4 +1,4 @@
-import { onBeat, type Clock, type Timer } from "@quorate/base";
+import { setAlignedTimer, type Clock, type Timer } from "@quorate/base";
 import type { MemoryPressure } from "@quorate/memory";
 import type { LimitListener } from "./limit-counters";
 
@@ -62,7 +62,7 @@ export class SlowReaders {
   }
 
   /** Checks at once, because memory has become short and that can't wait for the next check. */
-  hurry(): void {
+  checkNow(): void {
     if (this.#timer === undefined || this.#wasNeeded) return;
     this.#timer.cancel();
     this.#check();
@@ -71,12 +71,12 @@ export class SlowReaders {
   readonly #check = (): void => {
     const { memory, largeResponses, clock, limitReached } = this.dependencies;
     const wasNeeded = this.#wasNeeded;
-    this.#wasNeeded = memory.isShort || largeResponses.hasWaiting;
+    this.#wasNeeded = memory.isUnderPressure || largeResponses.hasWaiting;
     this.#timer = this.#wasNeeded
       ? clock.setTimer(CHECK_MS, this.#check)
-      : onBeat(clock, IDLE_CHECK_MS, this.#check);
+      : setAlignedTimer(clock, IDLE_CHECK_MS, this.#check);
     if (!this.#wasNeeded) return;
-    const { small, large } = memory.isFull ? STALL_MS.full : STALL_MS.needed;
+    const { small, large } = memory.isCritical ? STALL_MS.full : STALL_MS.needed;
     for (const reader of this.#readers) {
       const { unsentBytes: bytes, sentBytes } = reader.backlog;
       // The backlog of a long stream, such as a snapshot, is filled up as fast as the client reads.

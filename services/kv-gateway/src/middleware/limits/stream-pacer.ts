@@ -1,7 +1,7 @@
 import type { MemoryPressure } from "@quorate/memory";
 import type { Clock, Timer } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
-import { operationNamed } from "@quorate/protocol";
+import { findOperation } from "@quorate/protocol";
 import { flowOfCall } from "../../call/shares";
 import type { StreamMethod, StreamSink, StreamCall } from "../../call/stream-method";
 import type { LimitListener } from "./limit-counters";
@@ -37,7 +37,7 @@ export class StreamPacer {
    * @param name The full name of the method, such as `etcdserverpb.KV/RangeStream`.
    */
   stream(name: string, method: StreamMethod): StreamMethod {
-    if (operationNamed(name)?.large !== "stream") return method;
+    if (findOperation(name)?.large !== "stream") return method;
     return (context, sink) => {
       let ticket: Ticket<() => void> | undefined;
       const resume = (): void => call.drained();
@@ -51,7 +51,7 @@ export class StreamPacer {
       const receiveRange = (request: Uint8Array): void => {
         if (hasRequest) return; // only the first request counts
         hasRequest = true;
-        if (!this.memory.isShort) return call.receive(request);
+        if (!this.memory.isUnderPressure) return call.receive(request);
         const begin = (): void => {
           this.#rangeStreams.add(sink);
           call.receive(request);
@@ -78,9 +78,9 @@ export class StreamPacer {
   /** Wraps a sink with the pacing. One turn of the event loop may send an event to thousands of watchers. While memory is short they are spread over several intervals, so that the sockets free some memory in between. */
   #paced(sink: StreamSink, resume: () => void, ended: () => void): StreamSink {
     const sent = (bytes: number, isReading: boolean): boolean => {
-      this.memory.took(bytes);
+      this.memory.recordAllocation(bytes);
       if (!isReading) this.#paused.delete(resume); // it resumes when its client reads
-      if (!isReading || !this.memory.isShort) return isReading;
+      if (!isReading || !this.memory.isUnderPressure) return isReading;
       this.#timer ??= this.clock.setTimer(PACE.ms, () => this.#nextInterval());
       this.#sentBytes += bytes;
       if (this.#sentBytes <= PACE.bytes) return true;
@@ -90,7 +90,7 @@ export class StreamPacer {
     return {
       send: (response, followingBytes) => sent(response.length, sink.send(response, followingBytes)),
       sendShared: (shared) =>
-        sent(shared.left > 0 ? shared.left * shared.nextLength : 0, sink.sendShared(shared)),
+        sent(shared.remaining > 0 ? shared.remaining * shared.nextLength : 0, sink.sendShared(shared)),
       pause: () => sink.pause(),
       resume: () => sink.resume(),
       end: (failure) => {

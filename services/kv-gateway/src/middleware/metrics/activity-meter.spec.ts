@@ -6,10 +6,10 @@ import {
   percentileMs,
   rankingTable,
   sumLoads,
-  totalSetbacks,
+  sumThrottling,
 } from "@quorate/inspection";
 import { waitHeaders } from "@quorate/wire";
-import { definite } from "../../call/request-failure";
+import { definiteFailure } from "../../call/request-failure";
 import { RoutedCall } from "../../call/routed-call";
 import { ActivityMeter } from "./activity-meter";
 import { PrefixNames } from "./prefix-names";
@@ -75,8 +75,8 @@ describe("ActivityMeter", () => {
     clock.advance(300);
     waiting.attempt = { sentAt: clock.now(), trace: undefined, responseHeaders: undefined };
     waiting.succeed(utf8(""));
-    begin("full/1", "host:2").fail(definite("quota-exceeded"));
-    begin("full/1", "host:2").fail(definite("too-many-requests"));
+    begin("full/1", "host:2").fail(definiteFailure("quota-exceeded"));
+    begin("full/1", "host:2").fail(definiteFailure("too-many-requests"));
     clock.advance(1000);
     const activity = meter.report();
     expect(
@@ -86,9 +86,9 @@ describe("ActivityMeter", () => {
       { kind: "prefix", name: "full/", delayed: 0, waitedMs: 0, overloaded: 2, overQuota: 2 },
       { kind: "prefix", name: "slow/", delayed: 2, waitedMs: 600, overloaded: 0, overQuota: 0 },
     ]);
-    for (let at = 0; at < 2000; at += 1) begin(`${at}/1`, "host:3").fail(definite("quota-exceeded"));
+    for (let at = 0; at < 2000; at += 1) begin(`${at}/1`, "host:3").fail(definiteFailure("quota-exceeded"));
     const totals = meter.slowed.totals("prefix");
-    expect([totals.length, totalSetbacks(totals).overQuota]).toEqual([101, 2001]);
+    expect([totals.length, sumThrottling(totals).overQuota]).toEqual([101, 2001]);
     clock.advance(11_000);
     expect(meter.report().slowed).toEqual([]);
   });
@@ -149,9 +149,9 @@ describe("ActivityMeter", () => {
   it("shows a failed write as failed, and neither as a write nor as a read", () => {
     const { clock, meter, begin, put } = build();
     put("a/b", "host:1");
-    for (let at = 0; at < 7; at += 1) begin("a/b", "host:1").fail(definite("timeout"));
+    for (let at = 0; at < 7; at += 1) begin("a/b", "host:1").fail(definiteFailure("timeout"));
     Object.assign(begin("a/b", "host:1"), { isWrite: false }).succeed(utf8(""));
-    Object.assign(begin("a/b", "host:1"), { isWrite: false }).fail(definite("timeout"));
+    Object.assign(begin("a/b", "host:1"), { isWrite: false }).fail(definiteFailure("timeout"));
     clock.advance(1000);
     const activity = mergeActivity([{ activity: meter.report(), ageSeconds: 0 }]);
     expect(loadText(activity)).toMatch(/^1 requests a second, 0.1 of them successful writes/);

@@ -1,15 +1,15 @@
 import { type Clock, Histogram, LATENCY_SECONDS } from "@quorate/base";
 import {
-  busiest,
-  byRanking,
+  mergeLoads,
+  mapRankings,
   DELAYED_MS,
-  heaviest,
-  KEPT_SECONDS,
+  topLoads,
+  ACTIVITY_HISTORY_SECONDS,
   keyText,
   trimLatencies,
-  LATENCY_RANGES,
+  LATENCY_BUCKETS,
   latencyBucketOf,
-  RANKED_SECONDS,
+  RANKING_WINDOW_SECONDS,
   ROWS_MAX,
   sumLoads,
   type Activity,
@@ -30,13 +30,13 @@ import { NamedTotals, NAMES_MAX } from "./named-totals";
 import { NO_NAME, PrefixNames } from "./prefix-names";
 import { RequestDurations } from "./request-durations";
 import { RefusalSums } from "./refusal-sums";
-import { SlowedClients, type Refusal } from "./slowed-clients";
+import { SlowedClients, type RefusalCause } from "./slowed-clients";
 import { Tally } from "./tally";
 
 /** The latency from which a request counts as slow: etcd's default for `--warning-apply-duration`. */
 const SLOW_MS = 100;
 
-const REFUSALS: Partial<Record<RequestFailure["code"], Refusal>> = {
+const REFUSALS: Partial<Record<RequestFailure["code"], RefusalCause>> = {
   "too-many-requests": "overloaded",
   "quota-exceeded": "overQuota",
 };
@@ -46,8 +46,8 @@ type Timestamped<T> = Omit<T, "secondsAgo"> & { readonly at: number };
 
 /** The second that is being counted. */
 class CurrentSecond {
-  readonly tallies = byRanking(() => new Tally());
-  readonly latencies = new Uint32Array(LATENCY_RANGES);
+  readonly tallies = mapRankings(() => new Tally());
+  readonly latencies = new Uint32Array(LATENCY_BUCKETS);
   requests = 0;
   writes = 0;
   failedWrites = 0;
@@ -161,12 +161,12 @@ export class ActivityMeter implements CallListener {
       list
         .filter(({ at }) => now - at <= seconds)
         .map(({ at, ...fields }) => ({ ...fields, secondsAgo: now - at }));
-    const ranked = this.#ranked.filter(({ at }) => now - at <= RANKED_SECONDS);
+    const ranked = this.#ranked.filter(({ at }) => now - at <= RANKING_WINDOW_SECONDS);
     return {
       total: sumLoads(ranked.map(({ total }) => total)),
-      rankings: byRanking((ranking) => busiest(ranked.flatMap(({ rankings }) => rankings[ranking]))),
-      seconds: withAges(this.#seconds, KEPT_SECONDS),
-      slow: withAges(this.#slow, KEPT_SECONDS),
+      rankings: mapRankings((ranking) => mergeLoads(ranked.flatMap(({ rankings }) => rankings[ranking]))),
+      seconds: withAges(this.#seconds, ACTIVITY_HISTORY_SECONDS),
+      slow: withAges(this.#slow, ACTIVITY_HISTORY_SECONDS),
       slowed: this.slowed.recent(now),
     };
   }
@@ -187,11 +187,11 @@ export class ActivityMeter implements CallListener {
   #close(finished: CurrentSecond): void {
     const { at, tallies, requests, writes, failedWrites, bytes, failed, totalMs, longestMs, slowest } = finished;
     const total = { requests, writes, failedWrites, bytes };
-    const sorted = byRanking((ranking) => tallies[ranking].sorted());
+    const sorted = mapRankings((ranking) => tallies[ranking].sorted());
     this.#totals.prefixes.add(at, sorted.prefixes, total);
     this.#totals.users.add(at, sorted.users, total);
     this.#totals.services.add(at, sorted.services, total);
-    const rankings = byRanking((ranking) => heaviest(sorted[ranking], NAMES_MAX));
+    const rankings = mapRankings((ranking) => topLoads(sorted[ranking], NAMES_MAX));
     const second = {
       at,
       requests,
@@ -202,8 +202,8 @@ export class ActivityMeter implements CallListener {
       longestMs: roundToTenths(longestMs),
       latencies: trimLatencies(finished.latencies),
     };
-    this.#ranked = [{ at, total, rankings }, ...this.#ranked].slice(0, RANKED_SECONDS);
-    this.#seconds = [second, ...this.#seconds].slice(0, KEPT_SECONDS);
+    this.#ranked = [{ at, total, rankings }, ...this.#ranked].slice(0, RANKING_WINDOW_SECONDS);
+    this.#seconds = [second, ...this.#seconds].slice(0, ACTIVITY_HISTORY_SECONDS);
     if (slowest !== undefined) this.#slow = [slowest, ...this.#slow].slice(0, ROWS_MAX);
   }
 

@@ -21,14 +21,14 @@ function build() {
 describe("countedMethod", () => {
   it("counts a request and its response, also if the rest of that comes in parts", () => {
     const { meter, counted } = build();
-    const parts = Object.create(PartFetcher.prototype, { counters: { value: [] } }) as PartFetcher;
+    const parts = Object.create(PartFetcher.prototype, { sizeListeners: { value: [] } }) as PartFetcher;
     const method = countedMethod((_request, _context, done) => {
       done({ kind: "ok", bytes: new Uint8Array(5), parts });
       return undefined;
     }, meter);
     method(new Uint8Array(3), CONTEXT, () => undefined);
     expect(counted()).toEqual([1, 3, 1, 5]);
-    parts.counters[0]!(100);
+    parts.sizeListeners[0]!(100);
     expect(counted()).toEqual([1, 3, 1, 105]);
   });
 });
@@ -45,7 +45,7 @@ describe("countedStream", () => {
     const nothing = (): void => undefined;
     const call = stream(CONTEXT, {
       send: () => true,
-      sendShared: (responses) => responses.takeAlike(2).length < 2, // the reader is slow
+      sendShared: (responses) => responses.takeSameLength(2).length < 2, // the reader is slow
       pause: nothing,
       resume: nothing,
       end: nothing,

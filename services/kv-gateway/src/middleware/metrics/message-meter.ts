@@ -32,7 +32,7 @@ export function countedMethod(method: ApiMethod, meter: MessageMeter): ApiMethod
     return method(request, context, (outcome) => {
       if (outcome.kind === "ok") {
         meter.sent(outcome.bytes.length + (outcome.chunks?.length ?? 0));
-        outcome.parts?.counters.push((bytes) => meter.sent(bytes, 0));
+        outcome.parts?.sizeListeners.push((bytes) => meter.sent(bytes, 0));
       }
       done(outcome);
     });
@@ -48,9 +48,9 @@ export function countedStream(method: StreamMethod, meter: MessageMeter): Stream
         return sink.send(response, followingBytes);
       },
       sendShared: (shared) => {
-        const { left, takenBytes } = shared;
+        const { remaining: left, takenBytes } = shared;
         const canSendMore = sink.sendShared(shared);
-        meter.sent(shared.takenBytes - takenBytes, left - shared.left);
+        meter.sent(shared.takenBytes - takenBytes, left - shared.remaining);
         return canSendMore;
       },
       pause: () => sink.pause(),

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, Histogram, VirtualTime } from "@quorate/base";
 import { MetricRegistry, onTelemetryFailure } from "@quorate/telemetry";
-import { definite } from "../../call/request-failure";
+import { definiteFailure } from "../../call/request-failure";
 import { RoutedCall, type CallOutcome } from "../../call/routed-call";
 import { ActivityMeter } from "./activity-meter";
 import { CallMeters, metered } from "./call-meters";
@@ -36,7 +36,7 @@ describe("a bug in a meter", () => {
     const activity = new ActivityMeter({ prefixDepth: 1 }, Object.assign(new VirtualTime(), { now: bug }));
     const fields = { bytes: EMPTY_BYTES, startedAt: 0, deadline: 1, address: "127.0.0.1:1", done: jest.fn() };
     activity.ended(new RoutedCall({ kind: "put", ...fields }), OK);
-    activity.refused(CONTEXT, definite("too-many-requests"));
+    activity.refused(CONTEXT, definiteFailure("too-many-requests"));
     expect(failed).toHaveBeenCalledTimes(2);
   });
 });

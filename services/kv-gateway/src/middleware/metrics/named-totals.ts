@@ -37,9 +37,9 @@ export class NamedTotals {
   all(): NamedLoad[] {
     const named = [...this.#byName].map(([name, { load }]) => ({ ...load, name }));
     // A user may have this name, and Prometheus refuses two series with the same labels.
-    const other = sumLoads([this.#other, ...named.filter(({ name }) => name === OTHER)]);
-    return [...named.filter(({ name }) => name !== OTHER), { ...other, name: OTHER }];
+    const other = sumLoads([this.#other, ...named.filter(({ name }) => name === OTHER_NAME)]);
+    return [...named.filter(({ name }) => name !== OTHER_NAME), { ...other, name: OTHER_NAME }];
   }
 }
 
-export const OTHER = "(other)";
+export const OTHER_NAME = "(other)";

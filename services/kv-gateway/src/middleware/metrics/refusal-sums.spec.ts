@@ -1,5 +1,5 @@
 import { utf8 } from "@quorate/base";
-import { visibleEvents, mergedRecords, SUM_MS } from "@quorate/inspection";
+import { visibleEvents, mergeEventRecords, AGGREGATION_PERIOD_MS } from "@quorate/inspection";
 import { RefusalSums, SUMMED_QUOTAS_MAX } from "./refusal-sums";
 
 const refusal = (prefix: string, use = 5) =>
@@ -15,10 +15,10 @@ describe("RefusalSums", () => {
       sums.add({ code: "timeout" });
       return [5, 6].flatMap((use) => {
         sums.add(refusal("jobs/", use));
-        return [...sums.news(gateway).events, ...sums.news(gateway).events];
+        return [...sums.unreported(gateway).events, ...sums.unreported(gateway).events];
       });
     });
-    expect(visibleEvents(mergedRecords(records), { isRoot: true }).map(({ text }) => text)).toEqual([
+    expect(visibleEvents(mergeEventRecords(records), { isRoot: true }).map(({ text }) => text)).toEqual([
       'a request was refused: prefix "jobs/" has a limit of 5 keys (4 times)',
     ]);
     expect(visibleEvents(records, { isRoot: false })).toEqual([]);
@@ -28,18 +28,18 @@ describe("RefusalSums", () => {
     let now = 0;
     const sums = new RefusalSums(() => now);
     sums.add(refusal("a/"));
-    now = SUM_MS;
+    now = AGGREGATION_PERIOD_MS;
     sums.add(refusal("a/"));
-    const { events, told } = sums.news("g");
-    expect(events.map(({ time }) => time)).toEqual([0, SUM_MS]);
+    const { events, markReported: told } = sums.unreported("g");
+    expect(events.map(({ time }) => time)).toEqual([0, AGGREGATION_PERIOD_MS]);
     told();
-    expect(sums.news("g").events).toEqual([]);
+    expect(sums.unreported("g").events).toEqual([]);
   });
 
   it("gives one sum to the quotas beyond its limit", () => {
     const sums = new RefusalSums(() => 0);
     for (let at = 0; at < 1000; at += 1) sums.add(refusal(`${at}/`));
-    expect(sums.news("g").events.slice(SUMMED_QUOTAS_MAX)).toMatchObject([
+    expect(sums.unreported("g").events.slice(SUMMED_QUOTAS_MAX)).toMatchObject([
       { counts: { g: 1000 - SUMMED_QUOTAS_MAX } },
     ]);
   });

@@ -1,4 +1,4 @@
-import { SUM_MS, type EventRecord } from "@quorate/inspection";
+import { AGGREGATION_PERIOD_MS, type EventRecord } from "@quorate/inspection";
 import { quotaLimitText } from "@quorate/protocol";
 import type { RequestFailure } from "../../call/request-failure";
 
@@ -10,7 +10,7 @@ interface Sum {
   readonly time: number;
   until: number;
   count: number;
-  toldCount: number;
+  reportedCount: number;
 }
 
 /** Sums up the refusals by each quota, for the timeline. */
@@ -33,7 +33,7 @@ export class RefusalSums {
       this.#sums = new Map();
     }
     const reason = this.#sums.has(exactReason) || this.#sums.size < SUMMED_QUOTAS_MAX ? exactReason : OTHER_QUOTAS_REASON;
-    const sum = this.#sums.getOrInsert(reason, { time: now, until: now, count: 0, toldCount: 0 });
+    const sum = this.#sums.getOrInsert(reason, { time: now, until: now, count: 0, reportedCount: 0 });
     sum.count += 1;
     sum.until = now;
   }
@@ -43,9 +43,9 @@ export class RefusalSums {
    *
    * @param counterId Differs between gateways, and between their starts.
    */
-  news(counterId: string): { readonly events: EventRecord[]; readonly told: () => void } {
+  unreported(counterId: string): { readonly events: EventRecord[]; readonly markReported: () => void } {
     const grown = [...this.#previousSums, ...this.#sums]
-      .filter(([, { count, toldCount }]) => count > toldCount)
+      .filter(([, { count, reportedCount: toldCount }]) => count > toldCount)
       .map(([reason, sum]) => ({ reason, sum, ...sum }));
     return {
       events: grown.map(({ reason, time, until, count }) => ({
@@ -56,13 +56,13 @@ export class RefusalSums {
         until,
         counts: { [counterId]: count },
       })),
-      told: () => grown.forEach(({ sum, count }) => (sum.toldCount = count)),
+      markReported: () => grown.forEach(({ sum, count }) => (sum.reportedCount = count)),
     };
   }
 }
 
 function periodOf(time: number): number {
-  return Math.floor(time / SUM_MS);
+  return Math.floor(time / AGGREGATION_PERIOD_MS);
 }
 
 function describeRefusal({ code, quota }: Pick<RequestFailure, "code" | "quota">): string | undefined {

@@ -27,7 +27,7 @@ export class RequestDurations {
   register(registry: MetricRegistry, type: string): this {
     const help = "Latency of requests: time from the start of a request to its answer, by etcd's types.";
     for (const [success, histogram] of Object.entries({ true: this.#succeeded, false: this.#failed }))
-      registry.show("etcd_server_request_duration_seconds", help, histogram, { success, type });
+      registry.registerHistogram("etcd_server_request_duration_seconds", help, histogram, { success, type });
     return this;
   }
 }

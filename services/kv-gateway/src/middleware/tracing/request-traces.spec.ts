@@ -4,8 +4,8 @@ import { isSampled, NO_TRACER, type Span, type TraceContext, type Tracer } from 
 import { testGateway } from "../../../testing/test-gateway";
 import { NO_LOGIN, testMethods } from "../../../testing/test-methods";
 import { fail, type ApiMethod, type CallContext } from "../../call/api-method";
-import { definite } from "../../call/request-failure";
-import { ENDED, type StreamSink } from "../../call/stream-method";
+import { definiteFailure } from "../../call/request-failure";
+import { ENDED_STREAM_CALL, type StreamSink } from "../../call/stream-method";
 import { natsMethods } from "../../front/nats/api-methods";
 import { RequestTraces } from "./request-traces";
 
@@ -125,8 +125,8 @@ describe("RequestTraces", () => {
   ])("records that a stream of %s is refused", (method, name) => {
     const bench = new Bench();
     const open = bench.parts.gateway.traces.stream(method, (_context, sink) => {
-      sink.end(definite("too-many-streams"));
-      return ENDED;
+      sink.end(definiteFailure("too-many-streams"));
+      return ENDED_STREAM_CALL;
     });
     for (const traceparent of [SAMPLED, UNSAMPLED])
       open({ ...CONTEXT, traceparent }, { end: () => undefined } as unknown as StreamSink);

@@ -66,7 +66,7 @@ export class RequestTraces {
         drained: () => stream.drained(),
         cancel: () => {
           if (streams === "endlessly") span.end();
-          else span.left();
+          else span.endAsAbandoned();
           stream.cancel();
         },
       };
@@ -74,11 +74,11 @@ export class RequestTraces {
   }
 
   /** Returns a function that starts the span of each new watcher on a stream; `undefined` without tracing. */
-  watchers(context: CallContext): ((range: KeyRange) => CallTrace | undefined) | undefined {
+  watcherSpanStarter(context: CallContext): ((range: KeyRange) => CallTrace | undefined) | undefined {
     if (!this.tracer.enabled) return undefined;
     return ({ key }) => {
       const span = this.#start(WATCH_OPERATION, context);
-      span?.watches(key, context.watchable);
+      span?.describeWatch(key, context.watchable);
       return span;
     };
   }
@@ -132,7 +132,7 @@ function tracedMethod(span: ServerSpan, method: ApiMethod): ApiMethod {
     });
     const abandon = (): void => {
       span.received(request);
-      span.left();
+      span.endAsAbandoned();
       pending?.abandon();
     };
     return pending && { abandon };

@@ -1,6 +1,6 @@
 import { GrpcCode } from "@quorate/grpc";
-import { decodeHeaderRevision, operationNamed, tryDecode } from "@quorate/protocol";
-import { contained, type Span, type TraceContext } from "@quorate/telemetry";
+import { decodeHeaderRevision, findOperation, tryDecode } from "@quorate/protocol";
+import { guardTelemetry, type Span, type TraceContext } from "@quorate/telemetry";
 import type { CallContext, CallTrace, WatchableRanges } from "../../call/api-method";
 import type { ClientOrigin } from "../../call/client-origin";
 import { grpcStatusOf, toClientStatus, type FailureCode, type RequestFailure } from "../../call/request-failure";
@@ -58,12 +58,12 @@ export class ServerSpan implements CallTrace {
   received(request: Uint8Array): void {
     if (!this.options.traceKeys) return;
     const { keys, details } = this.#describe(request) ?? {};
-    const isRecipe = operationNamed(this.operation.method)?.permission === "recipe";
+    const isRecipe = findOperation(this.operation.method)?.permission === "recipe";
     this.#set("quorate.key", isRecipe ? details?.["name"] : keys?.[0]?.key);
   }
 
-  watches(key: Uint8Array, watchable: WatchableRanges | undefined): void {
-    contained("tracing", () => {
+  describeWatch(key: Uint8Array, watchable: WatchableRanges | undefined): void {
+    guardTelemetry("tracing", () => {
       this.#set("user.name", watchable?.user());
       if (this.options.traceKeys) this.#set("quorate.key", formatAuditedKey(key).text);
     });
@@ -75,7 +75,7 @@ export class ServerSpan implements CallTrace {
     const { kind, hasHeader } = DESCRIBED_OPERATIONS[this.operation.method]!;
     // The name in a login that failed may be a password in the wrong field.
     if (kind === "login") this.#set("user.name", this.#describe(request)?.details?.["name"]);
-    this.end(undefined, hasHeader === true ? contained("tracing", () => decodeHeaderRevision(outcome.bytes)) : 0);
+    this.end(undefined, hasHeader === true ? guardTelemetry("tracing", () => decodeHeaderRevision(outcome.bytes)) : 0);
   }
 
   end(failure?: RequestFailure, revision?: number): void {
@@ -86,7 +86,7 @@ export class ServerSpan implements CallTrace {
     this.#finish(Object.entries(GrpcCode).find(([, each]) => each === code)?.[0], failure.code);
   }
 
-  left(): void {
+  endAsAbandoned(): void {
     this.#finish("CANCELLED", "caller-left");
   }
 
@@ -103,7 +103,7 @@ export class ServerSpan implements CallTrace {
 
   #describe(request: Uint8Array): AuditedRequest | undefined {
     const { describe } = DESCRIBED_OPERATIONS[this.operation.method]!;
-    return contained("tracing", () => tryDecode((bytes) => describe?.(bytes, undefined), request));
+    return guardTelemetry("tracing", () => tryDecode((bytes) => describe?.(bytes, undefined), request));
   }
 
   #describeClient({ protocol, address, service }: ClientOrigin): void {

@@ -10,7 +10,7 @@ import { entryLine } from "./audit-output";
 import { type AuditSource, fileSource } from "./sources";
 import { findEntries } from "./find-entries";
 import { gatewaySource } from "./gateway-source";
-import { sinceTime } from "../inspect/inspection-flags";
+import { parseSinceFlag } from "../inspect/inspection-flags";
 import { textLine } from "../../output/output-format";
 import { wholeNumber } from "../../terminal/whole-number";
 
@@ -83,7 +83,7 @@ function toQuery({ key, prefix, user, operation, denied, since, limit }: Flags, 
     ...(user !== undefined && { user }),
     ...(operation !== undefined && { operation }),
     ...(denied === true && { denied }),
-    ...(since !== undefined && { since: new Date(sinceTime(since, now)).toISOString() }),
+    ...(since !== undefined && { since: new Date(parseSinceFlag(since, now)).toISOString() }),
     limit: wholeNumber("--limit", limit, { min: 1 }),
   };
 }

@@ -1,6 +1,6 @@
 import { entryMatcher, type AuditEntry, type AuditQuery } from "@quorate/kv-gateway";
 import type { AuditSource } from "./sources";
-import { deletingEnds, attachedLeases } from "./lease-ends";
+import { findLeaseDeletions, attachedLeases } from "./lease-ends";
 
 export interface AuditQueryResult {
   /** The matching entries, oldest first. */
@@ -25,7 +25,7 @@ export async function findEntries(query: AuditQuery, source: AuditSource): Promi
   const keyResult = await source({ ...range, limit: HISTORY_MAX });
   const leases = attachedLeases(keyResult.entries);
   const leaseResult = leases.length === 0 ? undefined : await source({ leases, limit: HISTORY_MAX });
-  const ends = deletingEnds(keyResult.entries, leaseResult?.entries ?? []);
+  const ends = findLeaseDeletions(keyResult.entries, leaseResult?.entries ?? []);
   const entries = [...keyResult.entries, ...ends].filter(entryMatcher(query));
   const expiredLeases = new Set(
     entries.flatMap(({ operation, lease }) => (operation === "LeaseExpired" ? (lease ?? []) : [])),

@@ -27,8 +27,8 @@ export function gatewaySource(dependencies: GatewaySourceDependencies): AuditSou
 interface Responder {
   readonly gateway: string;
   readonly member: string | undefined;
-  lines: number;
-  isOver: boolean;
+  receivedLines: number;
+  isDone: boolean;
 }
 
 /** One scatter-gather search: publishes the query, and collects entries until all gateways are done or have timed out. */
@@ -64,7 +64,7 @@ class GatewaySearch {
     const { from } = message;
     if (message.kind === "searching") {
       const { gateway, member, members } = message;
-      this.#responders.set(from, { gateway, member, lines: 0, isOver: false });
+      this.#responders.set(from, { gateway, member, receivedLines: 0, isDone: false });
       for (const name of members) this.#members.add(name);
       if (!this.#areRespondersKnown && this.#unresponsiveMembers.length === 0) this.#endAnnouncePhase();
       return;
@@ -74,20 +74,20 @@ class GatewaySearch {
     const { gateway } = responder;
     switch (message.kind) {
       case "lines":
-        responder.lines += message.lines.length;
+        responder.receivedLines += message.lines.length;
         return pushAll(
           this.#entries,
           message.lines.flatMap((line) => parseAuditEntry(line) ?? []),
         );
       case "done":
-        if (responder.lines < message.sent) this.#warnings.push(`entries of ${gateway} were lost on the way`);
+        if (responder.receivedLines < message.sent) this.#warnings.push(`entries of ${gateway} were lost on the way`);
         if (message.isCut) this.#warnings.push(`${gateway} has older entries that fit, too`);
         break;
       case "failed":
         this.#warnings.push(`${gateway} can't search its audit log: ${message.reason}`);
         break;
     }
-    responder.isOver = true;
+    responder.isDone = true;
     this.#endIfComplete();
   }
 
@@ -112,15 +112,15 @@ class GatewaySearch {
   }
 
   #endIfComplete(): void {
-    if (!this.#areRespondersKnown || [...this.#responders.values()].some(({ isOver }) => !isOver)) return;
+    if (!this.#areRespondersKnown || [...this.#responders.values()].some(({ isDone: isOver }) => !isOver)) return;
     this.#timer.cancel();
     this.#result.resolve({ entries: this.#entries, warnings: this.#warnings });
   }
 
   #onSearchTimeout(): void {
     for (const responder of this.#responders.values()) {
-      if (!responder.isOver) this.#warnings.push(`${responder.gateway} did not finish its search`);
-      responder.isOver = true;
+      if (!responder.isDone) this.#warnings.push(`${responder.gateway} did not finish its search`);
+      responder.isDone = true;
     }
     this.#endIfComplete();
   }

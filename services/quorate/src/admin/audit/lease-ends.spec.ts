@@ -1,5 +1,5 @@
 import type { AuditedKey, AuditEntry } from "@quorate/kv-gateway";
-import { deletingEnds, attachedLeases } from "./lease-ends";
+import { findLeaseDeletions, attachedLeases } from "./lease-ends";
 
 const entry = (revision: number, operation: string, fields: Partial<AuditEntry> = {}): AuditEntry => ({
   time: `2026-01-01T00:00:0${revision}Z`,
@@ -18,7 +18,7 @@ const expired = (revision: number, lease: string, fields: Partial<AuditEntry> = 
 
 /** Returns which keys each end has deleted. */
 function deleted(entries: readonly AuditEntry[], ends: readonly AuditEntry[]): string[] {
-  return deletingEnds(entries, ends).map(
+  return findLeaseDeletions(entries, ends).map(
     ({ operation, revision, keys }) => `${operation} ${revision}: ${keys!.map(({ key }) => key).join()}`,
   );
 }
@@ -73,6 +73,6 @@ describe("the ends of leases", () => {
 
   it("are shown once, although each gateway has recorded them", () => {
     const second = expired(2, "ff", { gateway: "m2", time: "2026-01-01T00:00:01Z" });
-    expect(deletingEnds([put(1, "a", "ff")], [expired(2, "ff"), second])).toMatchObject([{ gateway: "m2" }]);
+    expect(findLeaseDeletions([put(1, "a", "ff")], [expired(2, "ff"), second])).toMatchObject([{ gateway: "m2" }]);
   });
 });

@@ -17,7 +17,7 @@ export function attachedLeases(entries: readonly AuditEntry[]): readonly string[
  * @param leaseEntries The grants, revocations and expiries of their leases.
  * @returns The revocations and expiries that deleted keys, each with these keys.
  */
-export function deletingEnds(
+export function findLeaseDeletions(
   entries: readonly AuditEntry[],
   leaseEntries: readonly AuditEntry[],
 ): readonly AuditEntry[] {
@@ -31,10 +31,10 @@ export function deletingEnds(
     .sort((a, b) => a.revision! - b.revision!);
   return changes.flatMap((entry) => {
     if (!LEASE_END_OPERATIONS.has(entry.operation)) {
-      for (const key of entry.keys ?? []) attachments.change(key);
+      for (const key of entry.keys ?? []) attachments.apply(key);
       return [];
     }
-    const keys = attachments.end(entry.lease ?? "").map((key): AuditedKey => ({ do: "delete", key }));
+    const keys = attachments.endLease(entry.lease ?? "").map((key): AuditedKey => ({ do: "delete", key }));
     return keys.length === 0 ? [] : [{ ...entry, keys }];
   });
 }
@@ -56,7 +56,7 @@ class Attachments {
     this.#attached = Buffer.alloc(this.#sortedKeys.length);
   }
 
-  change(audited: AuditedKey): void {
+  apply(audited: AuditedKey): void {
     const { do: action, key, end, lease, keepsLease, deleted } = audited;
     if (action === "put" && keepsLease !== true) {
       this.#detach(key);
@@ -73,7 +73,7 @@ class Attachments {
   }
 
   /** Detaches all keys of the lease, and returns them. */
-  end(lease: string): readonly string[] {
+  endLease(lease: string): readonly string[] {
     const keys = [...(this.#keysByLease.get(lease) ?? [])];
     for (const key of keys) this.#detach(key);
     return keys;

@@ -8,11 +8,11 @@ import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";
 import { renderBackups } from "./backup-output";
 import { nowCommand } from "./now-command";
-import { recorded } from "./recorded-verification";
+import { reportVerification } from "./recorded-verification";
 import { statusCommand } from "./status-command";
 import { historyTable } from "../restore/history-table";
 import { pruneCommand } from "./prune-command";
-import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";
+import { withBackupErrors, storeCommand, withRepository, type StoreFlags } from "./target-access";
 import { verify, type VerifyFlags } from "./verify-backups";
 
 /** Builds `quorate backup` with its subcommands. */
@@ -32,7 +32,7 @@ function listCommand(): Command {
   return storeCommand("list")
     .description("list the backups of a cluster")
     .action((flags: StoreFlags) =>
-      explained(async () => {
+      withBackupErrors(async () => {
         const isJson = wantsJson(flags);
         const { contents, remembered } = await withRepository(flags, async (repository, knowledge) => ({
           ...knowledge,
@@ -42,7 +42,7 @@ function listCommand(): Command {
         if (missingBackups !== undefined) process.stderr.write(textLine(`${missingBackups.why}.`));
         const { histories, problems } = contents;
         for (const { error } of problems) process.stderr.write(textLine(error.message));
-        for (const warning of histories.flatMap(({ made }) => clockJumpWarnings(made)))
+        for (const warning of histories.flatMap(({ ownBackups: made }) => clockJumpWarnings(made)))
           process.stderr.write(textLine(warning));
         process.stdout.write(renderBackups(contents, Date.now(), isJson));
         if (histories.length > 1 && !isJson) process.stderr.write(`${historyTable(histories)}\n`);
@@ -68,10 +68,10 @@ function verifyCommand(): Command {
       "directory with room for all data (the system's temporary directory)",
     )
     .action((id: string | undefined, flags: StoreFlags & VerifyFlags) =>
-      explained(async () => {
+      withBackupErrors(async () => {
         if (id !== undefined && flags.all === true) throw usageError("Give either an id or --all.");
         await withRepository(flags, (repository, knowledge) =>
-          recorded(flags, repository, verify(repository, knowledge, id, flags)),
+          reportVerification(flags, repository, verify(repository, knowledge, id, flags)),
         );
       }),
     );

@@ -17,7 +17,7 @@ export function renderBackups(
 ): Uint8Array {
   const { histories } = contents;
   const unusableIds = unusableBackupIds(contents);
-  const rows = histories.flatMap(({ id, made }) => made.map((manifest) => ({ manifest, history: id })));
+  const rows = histories.flatMap(({ id, ownBackups: made }) => made.map((manifest) => ({ manifest, history: id })));
   const links = chainLinksById(rows.map(({ manifest }) => manifest).filter(({ id }) => !unusableIds.has(id)));
   if (isJson)
     return jsonLine(

@@ -11,7 +11,7 @@ import { CommandError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { resolveClusterAddress } from "../../connection/cluster-resolver";
-import { withFoundLogin } from "../../connection/connection";
+import { withDiscoveredLogin } from "../../connection/connection";
 import { DeniedRequest } from "../../connection/denied-request";
 import { brokerError } from "../../connection/unreachable-broker";
 
@@ -19,7 +19,7 @@ import { brokerError } from "../../connection/unreachable-broker";
 const PROGRESS_TIMEOUT_MS = 330_000;
 
 /** The backup that `quorate backup now` requests. */
-export interface WantedBackup {
+export interface BackupNowRequest {
   readonly full: boolean;
   /** The backup is made even if the target has lost the earlier ones. */
   readonly beginAnew?: true | undefined;
@@ -54,7 +54,7 @@ export class BrokerConnection implements AsyncDisposable {
     const address = await resolveClusterAddress(connectionFlags, role === "backup" ? "backup" : "admin");
     const denied = new DeniedRequest();
     try {
-      return await withFoundLogin(address, async ({ servers, cluster, timeoutMs, flags }) => {
+      return await withDiscoveredLogin(address, async ({ servers, cluster, timeoutMs, flags }) => {
         const name = parseClusterName(cluster);
         const { login, ...access } = brokerAccess({ ...flags, natsUrl: servers.split(",") });
         const { inboxPrefix, acceptsReply } = brokerUserOptions(name, { roles: [role], user: login });
@@ -101,7 +101,7 @@ export class BrokerConnection implements AsyncDisposable {
    * @throws {CommandError} The agent refuses or stops responding.
    */
   async backUp(
-    { full, beginAnew, bytesPerSecond }: WantedBackup,
+    { full, beginAnew, bytesPerSecond }: BackupNowRequest,
     progress: (notice: BackupNotice) => void,
   ): Promise<BackupNotice> {
     const { bytesPerSecondMax = Infinity } = await this.status("--target"); // fails at once if no agent is active
@@ -148,5 +148,5 @@ export class BrokerConnection implements AsyncDisposable {
 /** Passes on the broker's permission errors. Other transport notices, such as a reconnect, don't concern the user. */
 function reportIfDenied(denied: DeniedRequest, logFields: Readonly<Record<string, unknown>> | undefined): void {
   const notice = logFields?.["notice"] as TransportNotice | undefined;
-  if (notice?.kind === "permission-denied") denied.notice(notice.subject);
+  if (notice?.kind === "permission-denied") denied.reportDenied(notice.subject);
 }

@@ -51,7 +51,7 @@ async function findMemberUser(flags: ConnectionFlags): Promise<Owner | undefined
 }
 
 /** Returns the backup target of the active agent, or `undefined` if no agent responds. */
-export async function runningTarget(flags: ConnectionFlags): Promise<FoundTarget | undefined> {
+export async function activeAgentTarget(flags: ConnectionFlags): Promise<FoundTarget | undefined> {
   try {
     return await queryAgentTarget(flags);
   } catch (error) {

@@ -10,10 +10,10 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
 import { ProgressBar } from "../../terminal/progress-line";
 import { parseRate } from "../../terminal/rate";
-import { expectBulkData } from "../bulk-data";
+import { tuneForBulkData } from "../bulk-data";
 import { summaryText } from "./backup-output";
-import { BrokerConnection, type WantedBackup } from "./broker-connection";
-import { explained } from "./target-access";
+import { BrokerConnection, type BackupNowRequest } from "./broker-connection";
+import { withBackupErrors } from "./target-access";
 import { useS3Settings } from "../../connection/s3-settings";
 
 /** How long an interrupted backup gets to remove its data. */
@@ -47,7 +47,7 @@ export function nowCommand(): Command {
       "with --target: store the backup in a new target in S3 without an encryption key",
     )
     .action((flags: Flags) =>
-      explained(async () => {
+      withBackupErrors(async () => {
         const isJson = wantsJson(flags);
         const { target, full = false, beginAnew } = flags;
         const bytesPerSecond = flags.rate === undefined ? undefined : parseRate(flags.rate);
@@ -99,7 +99,7 @@ export function nowCommand(): Command {
 
 async function backUpByAgent(
   connection: BrokerConnection,
-  request: WantedBackup,
+  request: BackupNowRequest,
   progress: (notice: BackupNotice) => void,
 ): Promise<BackupNotice> {
   const onInterrupt = (): void => {
@@ -121,7 +121,7 @@ async function backUpInProcess(
     bytesPerSecond,
     keyFile,
     isUnencrypted,
-  }: WantedBackup & {
+  }: BackupNowRequest & {
     readonly target: string;
     readonly keyFile: string | undefined;
     readonly isUnencrypted: boolean;
@@ -132,7 +132,7 @@ async function backUpInProcess(
   using _settings = await useS3Settings(target);
   const location = await locateBlobStore(target, { create: true, warn: printWarning });
   await using store = await location.open();
-  expectBulkData();
+  tuneForBulkData();
   const abort = new AbortController();
   const stop = (): void => {
     abort.abort();
@@ -148,7 +148,7 @@ async function backUpInProcess(
       isUnencrypted,
       target: location.address,
       kind: full ? "full" : "incremental",
-      beginsAnew: beginAnew === true,
+      acceptsLoss: beginAnew === true,
       bytesPerSecondMax: bytesPerSecond,
     },
     { transport, store, logger: SILENT_LOGGER },

@@ -20,7 +20,7 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import { confirm } from "../../terminal/confirm";
 import { secondText } from "../../terminal/time-text";
 import { historyTable } from "../restore/history-table";
-import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";
+import { withBackupErrors, storeCommand, withRepository, type StoreFlags } from "./target-access";
 import { ProgressLine } from "../../terminal/progress-line";
 
 type TargetContents = Awaited<ReturnType<BackupRepository["list"]>>;
@@ -54,7 +54,7 @@ export function pruneCommand(): Command {
     .option("--dry-run", "show the plan, and remove nothing")
     .option("--yes", "remove the backups without asking")
     .action((flags: PruneFlags) =>
-      explained(() => {
+      withBackupErrors(() => {
         const policy = parseRetentionPolicy(flags);
         if (policy === undefined && flags.history !== undefined)
           throw usageError("--history needs a --keep-* option. To remove a history, give --remove-history.");
@@ -162,7 +162,7 @@ function planText({ histories }: TargetContents, planned: readonly Manifest[]): 
   if (planned.length === 0)
     return "Nothing is to be removed: each backup is kept, or another one needs it. If the target is full, it needs more space.\n";
   const removed = new Set(planned);
-  const lines = histories.flatMap(({ id, made }) => {
+  const lines = histories.flatMap(({ id, ownBackups: made }) => {
     const toRemove = made.filter((backup) => removed.has(backup));
     if (toRemove.length === 0) return [];
     const span = `${secondText(toRemove[0]!.createdAt)} to ${secondText(toRemove.at(-1)!.createdAt)}`;

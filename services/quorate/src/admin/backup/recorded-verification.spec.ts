@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
 import { BackupRepository, type BlobStore, type Manifest } from "@quorate/backup";
 import { BrokerConnection } from "./broker-connection";
-import { recorded } from "./recorded-verification";
+import { reportVerification } from "./recorded-verification";
 
 describe("the record of a verification", () => {
   afterEach(() => jest.restoreAllMocks());
@@ -14,7 +14,7 @@ describe("the record of a verification", () => {
     const natsUrl = `nats://127.0.0.1:${(broker.address() as AddressInfo).port}`;
     const repository = new BackupRepository({ cluster: "dev", key: undefined }, { store: {} as BlobStore });
     const verify = (): Promise<void> =>
-      recorded({ from: "backups", natsUrl }, repository, Promise.resolve({} as Manifest));
+      reportVerification({ from: "backups", natsUrl }, repository, Promise.resolve({} as Manifest));
     await verify();
     await broker[Symbol.asyncDispose]();
     expect(open).toHaveBeenCalledTimes(1);

@@ -11,7 +11,7 @@ import { UnusableBackupsError } from "./verify-backups";
 const PORT_PROBE_TIMEOUT_MS = 300;
 
 /** Waits for a verification, and reports its outcome to the cluster, where the web UI and `quorate events` show it. */
-export async function recorded(
+export async function reportVerification(
   flags: StoreFlags,
   repository: BackupRepository,
   verification: Promise<Manifest>,

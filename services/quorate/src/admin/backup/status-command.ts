@@ -4,14 +4,14 @@ import { wantsJson } from "../../output/output-format";
 import { CommandError } from "../../terminal/command-error";
 import { renderStatus } from "./backup-output";
 import { BrokerConnection } from "./broker-connection";
-import { explained } from "./target-access";
+import { withBackupErrors } from "./target-access";
 
 /** Builds `quorate backup status`. */
 export function statusCommand(): Command {
   return clusterCommand("status")
     .description("show the active backup agent, and the last and next backups")
     .action((flags: OutputFlags) =>
-      explained(async () => {
+      withBackupErrors(async () => {
         const isJson = wantsJson(flags);
         await using connection = await BrokerConnection.open(flags);
         const status = await connection.status();

@@ -18,7 +18,7 @@ import { resolveClusterAddress } from "../../connection/cluster-resolver";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { NoAgentError } from "./broker-connection";
-import { findTarget, runningTarget } from "./find-target";
+import { findTarget, activeAgentTarget } from "./find-target";
 import { filterByCluster, findRememberedBackups } from "../restore/remembered-backups";
 import { useS3Settings } from "../../connection/s3-settings";
 
@@ -37,7 +37,7 @@ export function storeCommand(name: string): Command {
 }
 
 /** What the cluster knows about its backup target: which backups should be there, and which history is its own. */
-export interface TargetKnowledge {
+export interface ClusterBackupInfo {
   readonly remembered: readonly RememberedBackup[];
   /** The history of the running cluster, if its agent has answered. */
   readonly history: string | undefined;
@@ -46,7 +46,7 @@ export interface TargetKnowledge {
 /** Opens the backup repository that the flags select, runs `action` with it, and closes it. */
 export async function withRepository<T>(
   flags: StoreFlags,
-  action: (repository: BackupRepository, knowledge: TargetKnowledge) => Promise<T>,
+  action: (repository: BackupRepository, knowledge: ClusterBackupInfo) => Promise<T>,
 ): Promise<T> {
   const target = flags.from === undefined ? await findTargetOrSuggestFrom(flags) : undefined;
   const { from = target!.target, encryptionKeyFile = target?.encryptionKeyFile } = flags;
@@ -61,7 +61,7 @@ export async function withRepository<T>(
   const repository = new BackupRepository({ cluster, key }, { store });
   // With --from, a cluster is queried only if the flags or admin/env.sh name it. A broker on this machine may belong to another cluster.
   const isClusterNamed = flags.dataDir !== undefined || findInstallation(flags) !== undefined;
-  const running = target ?? (isClusterNamed ? await runningTarget(flags) : undefined);
+  const running = target ?? (isClusterNamed ? await activeAgentTarget(flags) : undefined);
   const remembered = await findRememberedBackups({ target: from, s3Files: target?.s3Files }, flags.dataDir, running);
   const ownBackups = filterByCluster(remembered, cluster);
   // Only a running agent reports `createdAt`. The history that a stopped member remembers may have been replaced since.
@@ -101,7 +101,7 @@ function findTargetOrSuggestFrom(flags: OutputFlags): ReturnType<typeof findTarg
 }
 
 /** Runs `action`, and turns expected backup errors into a `CommandError`. */
-export async function explained(action: () => Promise<void>): Promise<void> {
+export async function withBackupErrors(action: () => Promise<void>): Promise<void> {
   try {
     await action();
   } catch (thrown) {

@@ -10,15 +10,15 @@ import {
   isExpectedBackupError,
 } from "@quorate/backup";
 import { sizeText } from "@quorate/inspection";
-import { scratchHash } from "@quorate/restore";
+import { hashInScratchDirectory } from "@quorate/restore";
 import { textLine } from "../../output/output-format";
 import { CommandError } from "../../terminal/command-error";
 import { ProgressBar } from "../../terminal/progress-line";
-import { repeatedCommand } from "../../terminal/repeated-command";
-import { expectBulkData } from "../bulk-data";
-import { findPoint } from "../restore/restore-point";
+import { rewriteCommandLine } from "../../terminal/repeated-command";
+import { tuneForBulkData } from "../bulk-data";
+import { findRestorePoint } from "../restore/restore-point";
 import { RowProgress } from "../restore/row-progress";
-import { type TargetKnowledge } from "./target-access";
+import { type ClusterBackupInfo } from "./target-access";
 
 /** Some backups are corrupt or unreadable. */
 export class UnusableBackupsError extends CommandError {}
@@ -37,7 +37,7 @@ export interface VerifyFlags {
  */
 export async function verify(
   repository: BackupRepository,
-  knowledge: TargetKnowledge,
+  knowledge: ClusterBackupInfo,
   id: string | undefined,
   {
     all = false,
@@ -52,11 +52,11 @@ export async function verify(
     ...(id !== undefined && { backup: id }),
   };
   const args = process.argv.slice(2).filter((arg) => arg !== "--all" && arg !== id);
-  const restorePoint = await findPoint(repository, choice, ({ point }) => repeatedCommand(args, [], [point.id]));
-  expectBulkData();
+  const restorePoint = await findRestorePoint(repository, choice, ({ point }) => rewriteCommandLine(args, [], [point.id]));
+  tuneForBulkData();
   const { point } = await restorePoint.read(async (plan, state): Promise<RestorePlan> => {
     using rows = new RowProgress(plan.point);
-    await scratchHash({ ...state, scratchDirectory, progress: rows.progress });
+    await hashInScratchDirectory({ ...state, scratchDirectory, progress: rows.progress });
     return plan;
   });
   for (const backup of all ? [] : point.chain) process.stdout.write(intactLine(backup));
@@ -96,7 +96,7 @@ async function verifyAllChecksums(repository: BackupRepository): Promise<void> {
       if (link === undefined) requireChain(manifests, manifest.id); // throws an error that names the missing backup
       await repository.verify(manifest, progress).finally(() => bar.clear());
       earlierBytes += manifest.data.bytes;
-      const parent = link?.before?.backup;
+      const parent = link?.previous?.backup;
       if (parent !== undefined && bad.has(parent)) {
         bad.add(manifest);
         process.stderr.write(

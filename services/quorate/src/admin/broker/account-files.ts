@@ -1,8 +1,8 @@
 import {
   accountStreams,
-  accountUsersText,
+  formatAccountUsers,
   inboxTokenOf,
-  streamsText,
+  formatExportsAndImports,
   type BrokerLogin,
   type ClusterAccount,
   type ImportingAccount,
@@ -22,7 +22,7 @@ export interface WrittenFile {
   readonly name: string;
   readonly text: string;
   /** The instruction that tells the operator what to do with the file. */
-  readonly use: string;
+  readonly instruction: string;
   readonly isSecret?: boolean;
 }
 
@@ -51,7 +51,7 @@ export function importingAccounts({ account, importers, anyClient }: AccountFlag
   });
   return [...Map.groupBy(users, ({ name }) => name)].map(([name, accountUsers]) => ({
     name,
-    logins: accountUsers.map(({ login }) => login),
+    inboxTokens: accountUsers.map(({ login }) => login),
   }));
 }
 
@@ -65,20 +65,20 @@ export function accountFiles(
   others: readonly ImportingAccount[],
 ): WrittenFile[] {
   const servers = clusterAccount.logins.filter(servesApplications).map(inboxTokenOf);
-  const streams = others.flatMap((other) => accountStreams({ ...clusterAccount, servers }, other));
+  const streams = others.flatMap((other) => accountStreams({ ...clusterAccount, serverInboxTokens: servers }, other));
   const unsigned = clusterAccount.logins.filter((login) => !("isSigned" in login && login.isSigned));
-  if (unsigned.length === 0) return [streamsFile({ ...clusterAccount, servers }, others)];
+  if (unsigned.length === 0) return [streamsFile({ ...clusterAccount, serverInboxTokens: servers }, others)];
   if (unsigned.length < clusterAccount.logins.length)
     throw usageError(
       `Other users are of nsc, so ${unsigned.map(({ name }) => `${name}.creds`).join(", ")} must be in credentials/, too.`,
     );
   const accountFile = (name: string, account: string, users: string): WrittenFile => ({
     name,
-    text: `# Part of the account ${account}, for the cluster ${clusterAccount.cluster}. Written by \`quorate broker-config\`: to change it, run that again.\n${users}${streamsText(account, streams)}`,
-    use: `include it in the account ${account} of every broker, then reload (nats-server --signal reload)`,
+    text: `# Part of the account ${account}, for the cluster ${clusterAccount.cluster}. Written by \`quorate broker-config\`: to change it, run that again.\n${users}${formatExportsAndImports(account, streams)}`,
+    instruction: `include it in the account ${account} of every broker, then reload (nats-server --signal reload)`,
   });
   return [
-    accountFile("permissions.conf", clusterAccount.name, accountUsersText(clusterAccount.cluster, clusterAccount.logins)),
+    accountFile("permissions.conf", clusterAccount.name, formatAccountUsers(clusterAccount.cluster, clusterAccount.logins)),
     ...others.map(({ name }) => accountFile(`account-${name}.conf`, name, "")),
   ];
 }
@@ -93,6 +93,6 @@ export function streamsFile(clusterAccount: ClusterAccount, others: readonly Imp
   return {
     name: "streams.txt",
     text: streams.map(({ from, to, subject }) => `${from} ${to} ${subject}\n`).join(""),
-    use: "each line is FROM TO SUBJECT: with nsc, let FROM export this stream privately, and TO import it",
+    instruction: "each line is FROM TO SUBJECT: with nsc, let FROM export this stream privately, and TO import it",
   };
 }

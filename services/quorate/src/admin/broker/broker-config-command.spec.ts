@@ -8,7 +8,7 @@ import {
   plannedLogins,
   writeBrokerConfig,
 } from "./broker-config-command";
-import { applicationLogins, brokerUsersText } from "@quorate/broker";
+import { readApplicationLogins, formatBrokerUsers } from "@quorate/broker";
 import { parseClusterName } from "@quorate/protocol";
 
 const CLUSTER = parseClusterName("prod");
@@ -56,7 +56,7 @@ describe("users of a broker", () => {
     const twins = ["A", "B"].map((end) => {
       return { name: end, roles: ["client"] as const, publicKey: "U".padEnd(55, "X") + end };
     });
-    expect(() => brokerUsersText({ cluster: CLUSTER, logins: twins, allowsAnonymous: false })).toThrow(
+    expect(() => formatBrokerUsers({ cluster: CLUSTER, logins: twins, allowsAnonymous: false })).toThrow(
       /begin alike/,
     );
   });
@@ -78,7 +78,7 @@ describe("quorate broker-config", () => {
 
   it("tells the broker of a member who hears which prefixes, until --events all", () => {
     const heard = (): unknown =>
-      applicationLogins(join(out, "credentials")).map(({ eventPrefixes: hears }) => hears?.map(decodeUtf8));
+      readApplicationLogins(join(out, "credentials")).map(({ eventPrefixes: hears }) => hears?.map(decodeUtf8));
     write({ events: "a=x/,a=y%2c/" });
     expect(heard()).toEqual([["x/", "y,/"], []]);
     rmSync(join(out, "permissions.conf"));
@@ -220,7 +220,7 @@ describe("quorate broker-config", () => {
     const admitted = (flags: object): string[] => {
       write(flags);
       cpSync(join(out, "credentials"), join(out, "copy"), { recursive: true });
-      return applicationLogins(join(out, "copy")).map((login) => ("user" in login ? login.user : login.name));
+      return readApplicationLogins(join(out, "copy")).map((login) => ("user" in login ? login.user : login.name));
     };
     beforeEach(() => void admitted({}));
 
@@ -257,7 +257,7 @@ describe("quorate broker-config", () => {
     it("refuses and reports a secret that the list doesn't name", () => {
       writeFileSync(secret("client-c.password"), "carl:secret\n", { mode: 0o600 });
       const unlisted = jest.fn();
-      expect(applicationLogins(secret(""), unlisted).map(({ name }) => name)).toEqual([
+      expect(readApplicationLogins(secret(""), unlisted).map(({ name }) => name)).toEqual([
         "client-a",
         "client-b",
       ]);
@@ -266,7 +266,7 @@ describe("quorate broker-config", () => {
 
     it("refuses a list that was cut off before its removals", () => {
       writeFileSync(secret("applications.txt"), "admitted client-a.nkey\n");
-      expect(() => applicationLogins(secret(""))).toThrow("is incomplete");
+      expect(() => readApplicationLogins(secret(""))).toThrow("is incomplete");
     });
   });
 

@@ -6,23 +6,23 @@ import { Subjects, type BrokerRole } from "@quorate/wire";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import {
-  brokerUsersText,
+  formatBrokerUsers,
   type BrokerLogin,
   inboxTokenOf,
-  listApplications,
+  writeSecretList,
   readEventPrefixes,
   writeEventPrefixes,
   type ImportingAccount,
   type PlannedLogin,
   findSecretPath,
-  streamsText,
+  formatExportsAndImports,
   writeNewCredentials,
 } from "@quorate/broker";
 import {
   type ClusterName,
   EVENT_PREFIX_FORM,
   eventPrefixBytes,
-  isBelowAny,
+  hasAnyPrefix,
   isEventPrefix,
   parseClusterName,
 } from "@quorate/protocol";
@@ -40,10 +40,10 @@ import { hasOwnOperator, signUsers } from "./own-operator";
 import {
   eventPrefixesByName,
   narrowedUsers,
-  removals,
+  removedPrincipals,
   replacedSecrets,
-  widenings,
-  writtenRights,
+  describeWidenedRights,
+  readWrittenRights,
   type Rights,
 } from "./written-rights";
 
@@ -160,7 +160,7 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   const accounts = importingAccounts(flags);
   const operator = chooseOperator(flags, outDir);
   const applications = planned.filter(isApplication);
-  const oldRights = writtenRights(outDir, flags.account);
+  const oldRights = readWrittenRights(outDir, flags.account);
   const previousPrefixes = flags.events === undefined ? prefixesOfLastRun(oldRights, directory, applications) : undefined;
   const names = [...applications.map(givenName), ...accounts.map(({ name }) => name)];
   const eventPrefixesOf = previousPrefixes ?? parseEventsFlag(flags.events === "all" ? undefined : flags.events, names);
@@ -179,7 +179,7 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
     ...(operator === undefined ? keptOrNewSecret(directory, login.name) : plannedCreds(directory, login.name)),
     ...(isApplication(login) && { eventPrefixes: eventPrefixBytesOf(givenName(login)) }),
   }));
-  const tokens = [...users.map(({ inbox }) => inbox), ...accounts.flatMap((account) => account.logins)];
+  const tokens = [...users.map(({ inbox }) => inbox), ...accounts.flatMap((account) => account.inboxTokens)];
   const duplicate = tokens.find((token, index) => tokens.indexOf(token) < index);
   if (duplicate !== undefined)
     throw usageError(`The user ${duplicate} is given twice. Each needs an inbox of its own.`);
@@ -199,37 +199,37 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   }
   if (previousPrefixes !== undefined)
     warn("Kept --events of the last run. --events all lets everybody hear all changes.");
-  const newRights = writtenRights(outDir, flags.account)!;
-  const changed = oldRights === undefined ? [] : replacedSecrets(oldRights, newRights).map(({ who: principal }) => principal);
+  const newRights = readWrittenRights(outDir, flags.account)!;
+  const changed = oldRights === undefined ? [] : replacedSecrets(oldRights, newRights).map(({ principal }) => principal);
   for (const user of new Set([...usersWithMissingSecret, ...changed]))
     warn(
       `New secret for ${user}. Copy ${secretPath(user)} to its process before you reload the brokers, because the old one stops working then.`,
     );
   if (oldRights !== undefined) {
-    for (const line of widenings(oldRights, newRights)) warn(line);
+    for (const line of describeWidenedRights(oldRights, newRights)) warn(line);
     for (const user of operator?.kind === "nsc" ? narrowedUsers(oldRights, newRights) : [])
       warn(
         `The old JWT of ${user} keeps its permissions. Before you run nsc-users.sh, revoke it: nsc delete user --account ${flags.account} --name ${cluster}-${user} --revoke && nsc push --account ${flags.account}`,
       );
-    for (const principal of removals(oldRights, newRights)) {
+    for (const principal of removedPrincipals(oldRights, newRights)) {
       warn(`No longer admitted: ${principal}.`);
       // If a removed account's file still had its imports, a broker would refuse the reload, and everybody would keep their access.
       const imports = join(outDir, `${principal}.conf`);
-      if (principal.startsWith("account-") && existsSync(imports)) writeFileSync(imports, streamsText(principal, []));
+      if (principal.startsWith("account-") && existsSync(imports)) writeFileSync(imports, formatExportsAndImports(principal, []));
     }
   }
   const userNames = planned.map(({ name }) => name);
-  for (const path of listApplications(directory, userNames, [...(oldRights?.keys() ?? [])], flags.admitsAdmins))
+  for (const path of writeSecretList(directory, userNames, [...(oldRights?.keys() ?? [])], flags.admitsAdmins))
     warn(`${path} is now listed as removed. Copy all of credentials/ to each member with --nats-clients.`);
   const inboxHint = (token: string): string =>
     `other NATS clients need the inbox prefix ${new Subjects(cluster).inbox(token)}`;
   return [
-    ...files.map(({ name, use }) => `${join(outDir, name)}: ${use}`),
+    ...files.map(({ name, instruction: use }) => `${join(outDir, name)}: ${use}`),
     ...users.map(
       (login) =>
         `${login.secret}: --broker-credentials of ${login.name}${isApplication(login) ? `; ${inboxHint(login.inbox)}` : ""}`,
     ),
-    ...accounts.flatMap(({ name, logins }) =>
+    ...accounts.flatMap(({ name, inboxTokens: logins }) =>
       logins.map((token) => `${token} of ${name} keeps its secret; ${inboxHint(token)}`),
     ),
     "",
@@ -268,7 +268,7 @@ function configurationFiles(
               allowsAnonymous: flags.anyClient ?? false,
               anonymousEventPrefixes: anonymousHears,
             }),
-            use: "include it in the configuration of every broker, then reload (nats-server --signal reload)",
+            instruction: "include it in the configuration of every broker, then reload (nats-server --signal reload)",
           },
         ]
       : accountFiles({ cluster, name: flags.account, logins }, accounts);
@@ -288,7 +288,7 @@ function operatorFiles(
   const servers = users.filter(servesApplications).map(({ inbox }) => inbox);
   return [
     nscScript(cluster, account, permissions),
-    streamsFile({ cluster, name: account, servers }, accounts),
+    streamsFile({ cluster, name: account, serverInboxTokens: servers }, accounts),
     usersFile(permissions),
   ];
 }
@@ -362,7 +362,7 @@ function parseEventsFlag(
       .sort((a, b) => a.bytes.length - b.bytes.length)
       .filter(
         ({ bytes }, index, all) =>
-          !isBelowAny(
+          !hasAnyPrefix(
             all.slice(0, index).map((shorter) => shorter.bytes),
             bytes,
           ),
@@ -370,11 +370,11 @@ function parseEventsFlag(
       .map(({ prefix }) => prefix);
 }
 
-export function permissionsFileText(users: Parameters<typeof brokerUsersText>[0]): string {
+export function permissionsFileText(users: Parameters<typeof formatBrokerUsers>[0]): string {
   return (
     "# Who may do what on the brokers of a cluster, for nats-server 2.9 and newer. Written by `quorate broker-config`: to change it,\n" +
     "# run that again. Keys are public ones; the secrets belong to the processes. Everything that is not allowed here is denied.\n" +
-    brokerUsersText(users)
+    formatBrokerUsers(users)
   );
 }
 

@@ -42,7 +42,7 @@ export function usersFile(users: JwtUsers): WrittenFile {
   return {
     name: USERS_FILE,
     text: `${JSON.stringify(users, undefined, 2)}\n`,
-    use: "the permissions in each user's JWT",
+    instruction: "the permissions in each user's JWT",
   };
 }
 
@@ -79,7 +79,7 @@ user() {
 
 ${calls.join("\n\n")}
 `,
-    use: `run it with sh where nsc has the account ${account}; it writes the .creds files${advice}`,
+    instruction: `run it with sh where nsc has the account ${account}; it writes the .creds files${advice}`,
   };
 }
 

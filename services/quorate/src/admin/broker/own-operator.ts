@@ -95,7 +95,7 @@ max_control_line: ${controlLineBytes(users)}
 # The default of 2 s is too short when all processes of a machine start at once.
 authorization { timeout: 10 }
 `,
-    use: `include it in the configuration of every broker, and reload them after a change. Keep ${join(outDir, KEYS_DIRECTORY)} secret`,
+    instruction: `include it in the configuration of every broker, and reload them after a change. Keep ${join(outDir, KEYS_DIRECTORY)} secret`,
   };
 }
 

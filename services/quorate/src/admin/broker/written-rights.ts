@@ -17,7 +17,7 @@ const SHOWN_MAX = 3;
  * @param ownAccount The cluster's account.
  * @returns `undefined` if there are no such files.
  */
-export function writtenRights(outDir: string, ownAccount: string | undefined): Rights | undefined {
+export function readWrittenRights(outDir: string, ownAccount: string | undefined): Rights | undefined {
   const [newest] = [USERS_FILE, "permissions.conf", "streams.txt"]
     .map((name) => join(outDir, name))
     .filter((path) => existsSync(path))
@@ -86,12 +86,12 @@ function toKeyPrefix(tokens: string): string {
 }
 
 /** Returns the users whose secret is new. A user's inbox is named after its login, so that part of the subjects changes. */
-export function replacedSecrets(before: Rights, after: Rights): { who: string; from: string; to: string }[] {
+export function replacedSecrets(before: Rights, after: Rights): { principal: string; from: string; to: string }[] {
   return [...after].flatMap(([principal, rights]) => {
     if (principal === ANONYMOUS || principal.startsWith("account-")) return [];
     const from = findInbox(before.get(principal) ?? []);
     const to = findInbox(rights);
-    return from === undefined || to === undefined || from === to ? [] : [{ who: principal, from, to }];
+    return from === undefined || to === undefined || from === to ? [] : [{ principal, from, to }];
   });
 }
 
@@ -100,7 +100,7 @@ function findInbox(rights: readonly string[]): string | undefined {
 }
 
 /** Returns a line for each user and account that may do more than before. */
-export function widenings(before: Rights, after: Rights): string[] {
+export function describeWidenedRights(before: Rights, after: Rights): string[] {
   const replaced = replacedSecrets(before, after);
   const renamed = (right: string): string =>
     replaced.reduce((text, { from, to }) => text.replace(from, to), right);
@@ -116,7 +116,7 @@ export function widenings(before: Rights, after: Rights): string[] {
 }
 
 /** Returns the users and accounts that have lost their access. */
-export function removals(before: Rights, after: Rights): string[] {
+export function removedPrincipals(before: Rights, after: Rights): string[] {
   return [...before.keys()].filter((principal) => principal !== ANONYMOUS && !after.has(principal));
 }
 

@@ -32,7 +32,7 @@ export class CertificateAuthority {
   }
 
   /** True during a CA rotation, while the old CA is still trusted. */
-  get isChanging(): boolean {
+  get isRotating(): boolean {
     return this.#certificates().length > 1;
   }
 
@@ -41,8 +41,8 @@ export class CertificateAuthority {
    *
    * @throws {CommandError} An earlier rotation isn't finished.
    */
-  begin(days: number): void {
-    if (this.exists && this.isChanging)
+  createOrRotate(days: number): void {
+    if (this.exists && this.isRotating)
       throw new CommandError(
         `${this.path}.crt has an old CA already. Finish that change first: quorate certs renew-ca --finish.`,
       );
@@ -62,7 +62,7 @@ export class CertificateAuthority {
   }
 
   /** Trusts only the new CA from now on. */
-  finish(): void {
+  finishRotation(): void {
     replaceFile(`${this.path}.crt`, this.#currentPair().cert, WORLD_READABLE);
   }
 

@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readRevocations, readTlsFiles } from "@quorate/tls";
 import { CommandError } from "../../terminal/command-error";
-import { CertificateDirectory, type Owner } from "./certificate-folder";
+import { CertificateDirectory, type CertificateOwner } from "./certificate-folder";
 import { plannedOwners } from "./certs-command";
 
 const DAYS = 30;
-const m1: Owner = { kind: "members", name: "m1", hosts: ["m1.example", "10.0.0.1", "fd00::1"] };
-const app: Owner = { kind: "clients", name: "app" };
+const m1: CertificateOwner = { kind: "members", name: "m1", hosts: ["m1.example", "10.0.0.1", "fd00::1"] };
+const app: CertificateOwner = { kind: "clients", name: "app" };
 
 describe("CertificateFolder", () => {
   let path: string;
@@ -65,14 +65,14 @@ describe("CertificateFolder", () => {
 
   it("replaces the CAs in steps, in which everybody trusts everybody", () => {
     const old = readFileSync(join(path, "clients/app/client.crt"));
-    expect(() => directory.finishNewAuthorities()).toThrow(CommandError);
-    directory.beginNewAuthorities(DAYS);
-    expect(() => directory.beginNewAuthorities(DAYS)).toThrow(/Finish that change first/);
+    expect(() => directory.finishCaRotation()).toThrow(CommandError);
+    directory.beginCaRotation(DAYS);
+    expect(() => directory.beginCaRotation(DAYS)).toThrow(/Finish that change first/);
     expect(isTrusted("clients/app/client.crt", "members/m1/ca.crt")).toBe(true);
-    expect(() => directory.finishNewAuthorities()).toThrow(/server\.crt is signed by the old CA/);
+    expect(() => directory.finishCaRotation()).toThrow(/server\.crt is signed by the old CA/);
     for (const owner of directory.owners) directory.issue(owner, DAYS);
     expect(isTrusted("clients/app/client.crt", "members/m1/ca.crt")).toBe(true);
-    directory.finishNewAuthorities();
+    directory.finishCaRotation();
     expect(isTrusted("clients/app/client.crt", "members/m1/ca.crt")).toBe(true);
     expect(isTrusted("members/m1/peer.crt", "members/m1/peer-ca.crt")).toBe(true);
     expect(trusted("members/m1/ca.crt")).toHaveLength(1);

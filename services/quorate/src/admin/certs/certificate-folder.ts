@@ -8,7 +8,7 @@ import { CommandError } from "../../terminal/command-error";
 import { CertificateAuthority } from "./certificate-authority";
 
 /** The owner of certificates: a member with its hosts, or a client, whose name is also its user name. */
-export type Owner =
+export type CertificateOwner =
   | { readonly kind: "members"; readonly name: string; readonly hosts: readonly string[] }
   | { readonly kind: "clients"; readonly name: string };
 
@@ -39,7 +39,7 @@ export class CertificateDirectory {
   }
 
   /** All owners, with the hosts in their certificates. */
-  get owners(): readonly Owner[] {
+  get owners(): readonly CertificateOwner[] {
     return [
       ...this.#namesOf("members").map((name) => ({
         kind: "members" as const,
@@ -73,21 +73,21 @@ export class CertificateDirectory {
    */
   createAuthorities(days: number): boolean {
     const missing = [this.#clients, this.#members].filter(({ exists }) => !exists);
-    for (const authority of missing) authority.begin(days);
+    for (const authority of missing) authority.createOrRotate(days);
     if (missing.includes(this.#clients)) this.#writeRevoked([]);
     return missing.length > 0;
   }
 
-  directoryOf({ kind, name }: Pick<Owner, "kind" | "name">): string {
+  directoryOf({ kind, name }: Pick<CertificateOwner, "kind" | "name">): string {
     return join(this.path, kind, name);
   }
 
-  has(owner: Pick<Owner, "kind" | "name">): boolean {
+  has(owner: Pick<CertificateOwner, "kind" | "name">): boolean {
     return existsSync(join(this.directoryOf(owner), LAST_WRITTEN_FILE));
   }
 
   /** The hosts that the existing certificate of a member lacks. */
-  missingHosts(owner: Owner): string[] {
+  missingHosts(owner: CertificateOwner): string[] {
     if (owner.kind === "clients" || !this.has(owner)) return [];
     const certificate = this.#peerCertificateOf(owner.name);
     const names = hostsOf(certificate);
@@ -97,7 +97,7 @@ export class CertificateDirectory {
   }
 
   /** Issues new keys and certificates for an owner, and replaces those that it has. */
-  issue(owner: Owner, days: number): void {
+  issue(owner: CertificateOwner, days: number): void {
     const directory = this.directoryOf(owner);
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     for (const { name, authority, request } of this.#leavesOf(owner)) {
@@ -111,8 +111,8 @@ export class CertificateDirectory {
   }
 
   /** Starts the rotation of both CAs. From now on, all owners trust the old and the new ones. */
-  beginNewAuthorities(days: number): void {
-    for (const authority of [this.#clients, this.#members]) authority.begin(days);
+  beginCaRotation(days: number): void {
+    for (const authority of [this.#clients, this.#members]) authority.createOrRotate(days);
     this.#writeAllTrustFiles();
   }
 
@@ -121,8 +121,8 @@ export class CertificateDirectory {
    *
    * @throws {CommandError} No rotation has begun, or an owner still has a certificate of an old CA.
    */
-  finishNewAuthorities(): void {
-    if (!this.#clients.isChanging && !this.#members.isChanging)
+  finishCaRotation(): void {
+    if (!this.#clients.isRotating && !this.#members.isRotating)
       throw new CommandError("No CA is being replaced. Begin with quorate certs renew-ca.");
     for (const owner of this.owners)
       for (const { name, authority } of this.#leavesOf(owner)) {
@@ -130,7 +130,7 @@ export class CertificateDirectory {
         if (authority.hasSigned(readSmallFile(path).toString())) continue;
         throw new CommandError(`${path} is signed by the old CA. Replace it first: quorate certs renew.`);
       }
-    for (const authority of [this.#clients, this.#members]) authority.finish();
+    for (const authority of [this.#clients, this.#members]) authority.finishRotation();
     this.#writeAllTrustFiles();
   }
 
@@ -147,7 +147,7 @@ export class CertificateDirectory {
     this.#writeAllTrustFiles();
   }
 
-  #namesOf(kind: Owner["kind"]): string[] {
+  #namesOf(kind: CertificateOwner["kind"]): string[] {
     const directory = join(this.path, kind);
     if (!existsSync(directory)) return [];
     return readdirSync(directory)
@@ -159,7 +159,7 @@ export class CertificateDirectory {
     return new X509Certificate(readSmallFile(join(this.path, "members", member, "peer.crt")));
   }
 
-  #leavesOf(owner: Owner): readonly LeafCertificate[] {
+  #leavesOf(owner: CertificateOwner): readonly LeafCertificate[] {
     const commonName = owner.name;
     if (owner.kind === "clients")
       return [
@@ -177,7 +177,7 @@ export class CertificateDirectory {
   }
 
   /** Gives an owner the CAs to trust and, for a member, the list of revoked certificates. */
-  #writeTrustFiles(owner: Owner): void {
+  #writeTrustFiles(owner: CertificateOwner): void {
     const directory = this.directoryOf(owner);
     if (owner.kind === "members") {
       replaceFile(join(directory, "peer-ca.crt"), this.#members.trusted, WORLD_READABLE);

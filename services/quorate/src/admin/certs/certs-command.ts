@@ -3,7 +3,7 @@ import { resolve, join } from "node:path";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { repeatedList } from "../../terminal/repeated-list";
-import { CertificateDirectory, type Owner } from "./certificate-folder";
+import { CertificateDirectory, type CertificateOwner } from "./certificate-folder";
 import { shellQuote } from "../../terminal/command-name";
 import { wholeNumber } from "../../terminal/whole-number";
 
@@ -18,8 +18,8 @@ interface CreateFlags extends DirectoryFlags {
   readonly caDays: string;
 }
 
-export const DAYS = "365";
-export const AUTHORITY_DAYS = "3650";
+export const DEFAULT_CERTIFICATE_DAYS = "365";
+export const DEFAULT_CA_DAYS = "3650";
 const DAYS_ALLOWED = { min: 1, max: 36_500 };
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,63}$/;
 const HOST = /^(?:\*\.)?[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9])?$/;
@@ -48,8 +48,8 @@ function createCommand(): Command {
       [],
     )
     .option("--clients <names>", "clients: NAME,NAME. A name is also that of the user in etcd", repeatedList)
-    .option("--days <days>", "how long new certificates are valid", DAYS)
-    .option("--ca-days <days>", "how long a new CA is valid", AUTHORITY_DAYS)
+    .option("--days <days>", "how long new certificates are valid", DEFAULT_CERTIFICATE_DAYS)
+    .option("--ca-days <days>", "how long a new CA is valid", DEFAULT_CA_DAYS)
     .action((flags: CreateFlags) => {
       const days = wholeNumber("--days", flags.days, DAYS_ALLOWED);
       const caDays = wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED);
@@ -70,7 +70,7 @@ function renewCommand(): Command {
   return withDirOption(new Command("renew"))
     .description("replace the certificates and keys of members and clients, by new ones for the same hosts")
     .argument("[names...]", "names of members and clients; default: all")
-    .option("--days <days>", "how long the new certificates are valid", DAYS)
+    .option("--days <days>", "how long the new certificates are valid", DEFAULT_CERTIFICATE_DAYS)
     .action((names: readonly string[], flags: DirectoryFlags & { readonly days: string }) => {
       const days = wholeNumber("--days", flags.days, DAYS_ALLOWED);
       const directory = openExistingDirectory(flags);
@@ -91,14 +91,14 @@ function renewAuthorityCommand(): Command {
       "replace the CAs in three steps: this command, `quorate certs renew`, and this command with --finish. Copy all directories to their machines after each step",
     )
     .option("--finish", "stop trusting the old CAs")
-    .option("--ca-days <days>", "how long the new CAs are valid", AUTHORITY_DAYS)
+    .option("--ca-days <days>", "how long the new CAs are valid", DEFAULT_CA_DAYS)
     .action((flags: DirectoryFlags & { readonly finish?: boolean; readonly caDays: string }) => {
       const directory = openExistingDirectory(flags);
       if (flags.finish === true) {
-        directory.finishNewAuthorities();
+        directory.finishCaRotation();
         return print("Only the new CAs are trusted. Copy the directories to their machines.");
       }
-      directory.beginNewAuthorities(wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED));
+      directory.beginCaRotation(wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED));
       print(
         "Old and new CAs are trusted. Copy the directories to their machines, then run quorate certs renew, copy them again, and end with " +
           "quorate certs renew-ca --finish.",
@@ -137,7 +137,7 @@ function openExistingDirectory({ dir }: DirectoryFlags): CertificateDirectory {
  *
  * @throws {CommandError} There is neither.
  */
-function ownerNamed(name: string, owners: readonly Owner[]): readonly Owner[] {
+function ownerNamed(name: string, owners: readonly CertificateOwner[]): readonly CertificateOwner[] {
   const matches = owners.filter((owner) => owner.name === name);
   if (matches.length > 0) return matches;
   throw usageError(`No member and no client is called ${name}.`);
@@ -148,7 +148,7 @@ function ownerNamed(name: string, owners: readonly Owner[]): readonly Owner[] {
  *
  * @throws {CommandError} A flag is invalid.
  */
-export function plannedOwners(flags: Pick<CreateFlags, "member" | "clients">): readonly Owner[] {
+export function plannedOwners(flags: Pick<CreateFlags, "member" | "clients">): readonly CertificateOwner[] {
   const members = flags.member.map((entry) => {
     const [, name = "", list = ""] = /^([^=]*)=(.*)$/.exec(entry) ?? [];
     const hosts = list.split(",").map((host) => host.replace(/^\[(.*)\]$/, "$1"));
@@ -174,7 +174,7 @@ export function plannedOwners(flags: Pick<CreateFlags, "member" | "clients">): r
  *
  * @throws {CommandError} The certificate lacks a host. It is never replaced automatically.
  */
-export function checkHosts(owner: Owner, directory: CertificateDirectory): void {
+export function checkHosts(owner: CertificateOwner, directory: CertificateDirectory): void {
   const missing = directory.missingHosts(owner);
   if (missing.length === 0) return;
   throw new CommandError(
@@ -207,7 +207,7 @@ const CLIENT_FILES: readonly (readonly [flag: string, file: string])[] = [
  *
  * @param directory The owner's directory.
  */
-function optionsText({ kind, name }: Pick<Owner, "kind" | "name">, directory: string): string {
+function optionsText({ kind, name }: Pick<CertificateOwner, "kind" | "name">, directory: string): string {
   const isMember = kind === "members";
   const command = isMember ? `quorate member --name ${shellQuote(name)}` : "etcdctl";
   const files = isMember ? MEMBER_FILES : CLIENT_FILES;

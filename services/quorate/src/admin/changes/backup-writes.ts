@@ -28,14 +28,14 @@ import { isSelected } from "../past/snapshot";
 import type { ChangeSelection } from "./change-selection";
 import type { PastItem, PastWrite, RevisionSpan } from "./past-item";
 
-export interface BackupReading {
+export interface BackupReadOptions {
   readonly choice: BackupChoice;
   readonly selection: ChangeSelection;
   /** Writes that were certainly made before this time aren't needed. */
   readonly since: number | undefined;
   readonly client: Pick<QuorateClient, "range" | "inspection">;
   /** Called with the revision that the read has reached. */
-  readonly reached: (revision: number) => void;
+  readonly onProgress: (revision: number) => void;
 }
 
 /** Where to split a span of revisions that one chain of backups doesn't cover. The two parts are read separately. With `gapReason`, the later part is a gap. */
@@ -54,7 +54,7 @@ const RESTORED_GAP_REASON = "The cluster was restored or recovered here, and has
  */
 export async function* backupWrites(
   span: RevisionSpan,
-  options: BackupReading,
+  options: BackupReadOptions,
 ): AsyncGenerator<PastItem, void> {
   const { until } = span;
   if (span.after >= until) return;
@@ -72,14 +72,14 @@ export async function* backupWrites(
   const splitRevision = Math.max(split.after, split.splitRevision);
   yield* backupWrites({ after: split.after, until: splitRevision }, options);
   if (split.gapReason === undefined) yield* backupWrites({ after: splitRevision, until }, options);
-  else yield { kind: "gap", gap: { after: splitRevision, until, why: split.gapReason } };
+  else yield { kind: "gap", gap: { after: splitRevision, until, reason: split.gapReason } };
 }
 
 /** Yields the writes of the span if one chain of backups covers all of it. Otherwise yields nothing, and returns where to split the span. */
 async function* readFromOneChain(
   ownBackup: OwnBackup,
   span: RevisionSpan,
-  options: BackupReading,
+  options: BackupReadOptions,
 ): AsyncGenerator<PastItem, SpanSplit | undefined> {
   const { choice, selection, since } = options;
   const { until } = span;
@@ -98,10 +98,10 @@ async function* readFromOneChain(
   ownBackup.check(history.lookUp);
   // If a backup is corrupt, the replay may have used other backups, which start later.
   const start = Math.max(after, replayed.start);
-  if (start > after) yield { kind: "gap", gap: { after, until: start, why: "A backup is corrupt" } };
+  if (start > after) yield { kind: "gap", gap: { after, until: start, reason: "A backup is corrupt" } };
   const timeline = await exactTimeline(opened, { after, until });
-  for (const { reached, events } of history.events(start, (key) => isSelected(key, selection))) {
-    options.reached(reached);
+  for (const { reachedRevision: reached, events } of history.events(start, (key) => isSelected(key, selection))) {
+    options.onProgress(reached);
     const writes = events.map(({ event: { kind, main, kv }, previous }): PastWrite => ({
       key: decodeUtf8(kv.key),
       keyBytes: kv.key,
@@ -178,7 +178,7 @@ function splitOfRefusal(error: unknown, { after, until }: RevisionSpan, past: re
   const needsUser = refusal instanceof HistoryChoiceError || refusal instanceof NoReadableBackupError;
   if (!(refusal instanceof NoSuchBackupError) || needsUser) throw explainedBackupError(error);
   const offered =
-    refusal instanceof PointUnavailableError ? refusal.offers.map(({ point }) => point.revision) : [];
+    refusal instanceof PointUnavailableError ? refusal.alternatives.map(({ point }) => point.revision) : [];
   const lastBefore = (revisions: readonly number[]): number =>
     maxOf([0, ...revisions.filter((revision) => revision < until)]);
   // The planner offers only the last revisions of backups, but the cluster may have been restored to a revision within one.

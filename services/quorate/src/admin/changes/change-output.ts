@@ -1,5 +1,5 @@
 /** The text and the JSON of `quorate changes`. */
-import { clockText, revisionTimeText, type RevisionTime } from "@quorate/inspection";
+import { formatUtcSecond, revisionTimeText, type RevisionTime } from "@quorate/inspection";
 import { differenceLines } from "@quorate/kubernetes";
 import { differencesJson } from "../../output/differences";
 import { jsonLine, textLines, withoutZeros } from "../../output/output-format";
@@ -12,7 +12,7 @@ import type { UndoAdvice } from "./undo-commands";
 export type TimedGap = Gap & { readonly time: RevisionTime | undefined };
 
 /** What the end of the output needs: the counts, and the suggested undo commands. */
-export interface Ending {
+export interface ChangesSummary {
   readonly report: ChangeReport;
   readonly undo: UndoAdvice;
   readonly isSnapshot: boolean;
@@ -22,7 +22,7 @@ export interface Ending {
 export interface ChangeOutput {
   change(change: ShownChange): Uint8Array;
   gap(gap: TimedGap): Uint8Array;
-  end(summary: Ending): Uint8Array;
+  end(summary: ChangesSummary): Uint8Array;
 }
 
 /** A time that is less certain than this is printed with its margin of error. */
@@ -49,13 +49,13 @@ export class TextOutput implements ChangeOutput {
     ]);
   }
 
-  gap({ after, until, why, time }: TimedGap): Uint8Array {
+  gap({ after, until, reason: why, time }: TimedGap): Uint8Array {
     const revisions = after + 1 === until ? `revision ${until}` : `revisions ${after + 1} to ${until}`;
-    const period = time === undefined ? "" : ` (${clockText(time.earliest)} to ${clockText(time.latest)})`;
+    const period = time === undefined ? "" : ` (${formatUtcSecond(time.earliest)} to ${formatUtcSecond(time.latest)})`;
     return textLines([`GAP: the changes of ${revisions}${period} are unknown. ${why.replace(/\.?$/, ".")}`]);
   }
 
-  end({ report, undo: { commands }, isSnapshot }: Ending): Uint8Array {
+  end({ report, undo: { commands }, isSnapshot }: ChangesSummary): Uint8Array {
     const first = report.beginsWithCreation ? "the first of these that is no creation" : "the first of these";
     const lead = isSnapshot ? "To go back to the snapshot:" : `To go back to before ${first}:`;
     if (commands.length <= 1) return textLines(commands.map((command) => `${lead} ${command}`));
@@ -77,7 +77,7 @@ export const JSON_OUTPUT: ChangeOutput = {
       ...differencesJson(change),
     });
   },
-  gap: ({ after, until, why, time }) =>
+  gap: ({ after, until, reason: why, time }) =>
     jsonLine({
       type: "gap",
       first_revision: after + 1,
@@ -101,7 +101,7 @@ export const JSON_OUTPUT: ChangeOutput = {
  *
  * @param hasEnd True if `--until` was given, so that later changes may exist.
  */
-export function closingHints({ report, undo }: Ending, hasEnd: boolean): string[] {
+export function closingHints({ report, undo }: ChangesSummary, hasEnd: boolean): string[] {
   const { counts, noise, noiseFields, hasHidden, gaps } = report;
   const noChangesText = gaps === 0 ? "No changes were found." : "No changes were found outside the gaps.";
   const hints = counts.created + counts.modified + counts.deleted === 0 ? [noChangesText] : [];

@@ -7,7 +7,7 @@ import { clusterCommand, exactOption, keyOptions, type OutputFlags } from "../..
 import { withClient } from "../../connection/connection";
 import { differenceOptions, type DifferenceFlags } from "../../output/differences";
 import { renderInChunks, textLines, wantsJson } from "../../output/output-format";
-import { printParts } from "../../output/print-parts";
+import { printChunks } from "../../output/print-parts";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { ProgressBar } from "../../terminal/progress-line";
 import { argToBytes } from "../../terminal/word-bytes";
@@ -22,7 +22,7 @@ import { closingHints, JSON_OUTPUT, TextOutput, type ChangeOutput, type TimedGap
 import { ChangeReport } from "./change-report";
 import { parseChangeSelection, type ChangeSelection, type SelectionFlags } from "./change-selection";
 import { withJoinedGaps, type Gap, type PastItem } from "./past-item";
-import { hasTime, NO_TIMES, pastWrites, resolveRevisionSpan, type Period } from "./past-writes";
+import { hasTime, NO_TIMES_MESSAGE, pastWrites, resolveRevisionSpan, type Period } from "./past-writes";
 import { snapshotWrites } from "./snapshot-writes";
 import { undoAdvice } from "./undo-commands";
 
@@ -113,7 +113,7 @@ async function showChanges(
       return first === undefined ? undefined : first - 1;
     });
     const summary = { report, undo, isSnapshot };
-    await printParts([output.end(summary)]);
+    await printChunks([output.end(summary)]);
     if (
       flags.kind !== undefined &&
       selection.builtInKind === undefined &&
@@ -171,12 +171,12 @@ async function* fromHistory(context: RunContext, cluster: string | undefined): A
       span,
       selection,
       since: period.since,
-      beginsAfter: (flags.since ?? flags.from) === undefined ? beginsAfter : undefined,
+      onHistoryStart: (flags.since ?? flags.from) === undefined ? beginsAfter : undefined,
       findBackups: (reason) => {
         bar.clear();
         return (backups ??= findBackupsToRead(flags, cluster, reason));
       },
-      reached: (revision) =>
+      onProgress: (revision) =>
         bar.show(
           `revision ${revision} of ${span.until}`,
           (revision - span.after) / (span.until - span.after),
@@ -188,7 +188,7 @@ async function* fromHistory(context: RunContext, cluster: string | undefined): A
 
 async function* fromSnapshot(context: RunContext): AsyncGenerator<PastItem, void> {
   const { flags, selection, period, client, bar } = context;
-  if (hasTime(period)) throw usageError(NO_TIMES);
+  if (hasTime(period)) throw usageError(NO_TIMES_MESSAGE);
   if ((flags.clusterOf ?? flags.history ?? flags.encryptionKeyFile) !== undefined)
     throw usageError(
       "--cluster-of, --history and --encryption-key-file are for backups, and --from names a snapshot.",
@@ -226,12 +226,12 @@ async function print(
       report.gaps += 1;
       const gap = await withTime(item.gap, context.client);
       context.bar.clear();
-      await printParts([output.gap(gap)]);
+      await printChunks([output.gap(gap)]);
       continue;
     }
     const changes = await report.add(item.writes);
     if (changes.length > 0) context.bar.clear();
-    await printParts(renderInChunks(changes, (change) => output.change(change)));
+    await printChunks(renderInChunks(changes, (change) => output.change(change)));
   }
 }
 

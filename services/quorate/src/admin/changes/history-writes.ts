@@ -15,7 +15,7 @@ export interface Compaction {
 interface RangeStream {
   readonly batches: AsyncIterator<readonly WatchEvent[], void>;
   events: readonly WatchEvent[];
-  next: number;
+  nextIndex: number;
   /** The revision of the last event that was consumed. */
   reached: number;
   /** Set once the stream has run into a compaction. */
@@ -42,7 +42,7 @@ export async function* historyWrites(
   using _streams = { [Symbol.dispose]: () => abortController.abort() };
   let streams = selection.parts.map((range): RangeStream => {
     const batches = client.pastEvents(range, { after, until }, abortController.signal);
-    return { batches, events: [], next: 0, reached: after };
+    return { batches, events: [], nextIndex: 0, reached: after };
   });
   let lastRevision = after;
   const onWait = (seconds: number): void => (seconds < IDLE_TIMEOUT_SECONDS ? onProgress(lastRevision) : abortController.abort());
@@ -58,10 +58,10 @@ export async function* historyWrites(
     const writes: PastWrite[] = [];
     let stream = earliestStream(streams);
     while (stream.compactRevision === undefined) {
-      const event = stream.events[stream.next++]!;
+      const event = stream.events[stream.nextIndex++]!;
       stream.reached = event.revision;
       if (selection.has?.(event.keyValue.key) ?? true) writes.push(toPastWrite(event));
-      if (stream.next === stream.events.length) break;
+      if (stream.nextIndex === stream.events.length) break;
       stream = earliestStream(streams);
     }
     lastRevision = Math.max(lastRevision, stream.reached);
@@ -74,12 +74,12 @@ export async function* historyWrites(
 
 /** Fetches the stream's next batch if its events are used up. Returns false if the stream has ended. */
 async function refill(stream: RangeStream): Promise<boolean> {
-  if (stream.next < stream.events.length || stream.compactRevision !== undefined) return true;
+  if (stream.nextIndex < stream.events.length || stream.compactRevision !== undefined) return true;
   try {
     const batch = await stream.batches.next();
     if (batch.done === true) return false;
     stream.events = batch.value;
-    stream.next = 0;
+    stream.nextIndex = 0;
   } catch (error) {
     if (!(error instanceof WatchCompactedError)) throw error;
     stream.compactRevision = error.compactRevision;
@@ -89,7 +89,7 @@ async function refill(stream: RangeStream): Promise<boolean> {
 
 /** Returns the stream whose next event has the lowest revision. A stream that has run into a compaction comes next once the others have delivered all events of the last revision before it. */
 function earliestStream(streams: readonly RangeStream[]): RangeStream {
-  const nextRevision = (stream: RangeStream): number => stream.events[stream.next]?.revision ?? stream.reached + 0.5;
+  const nextRevision = (stream: RangeStream): number => stream.events[stream.nextIndex]?.revision ?? stream.reached + 0.5;
   return streams.reduce((first, stream) => (nextRevision(stream) < nextRevision(first) ? stream : first));
 }
 

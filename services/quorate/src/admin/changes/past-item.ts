@@ -18,7 +18,7 @@ export interface RevisionSpan {
 
 /** A span of revisions whose writes are neither in the history nor in the backups. */
 export interface Gap extends RevisionSpan {
-  readonly why: string;
+  readonly reason: string;
 }
 
 export type PastItem =

@@ -15,12 +15,12 @@ export interface Period {
   readonly until: Moment | undefined;
 }
 
-export interface PastReading {
+export interface PastReadOptions {
   readonly span: RevisionSpan;
   readonly selection: ChangeSelection;
   readonly since: Moment | undefined;
   /** If set, it is called with the revision after which the history begins, and the backups aren't read for earlier writes. It is set if the user gave neither `--since` nor `--from`. */
-  readonly beginsAfter: ((revision: number) => void) | undefined;
+  readonly onHistoryStart: ((revision: number) => void) | undefined;
   /**
    * Finds the cluster's backups.
    *
@@ -28,13 +28,13 @@ export interface PastReading {
    */
   readonly findBackups: (reason: string) => Promise<BackupChoice>;
   /** Called with the revision that the read has reached. */
-  readonly reached: (revision: number) => void;
+  readonly onProgress: (revision: number) => void;
 }
 
 /** The revision of a new store, before any write. */
 const EMPTY_REVISION = 1;
 
-export const NO_TIMES =
+export const NO_TIMES_MESSAGE =
   "etcd doesn't record when a revision was written. Give a revision to --since and --until, or leave them out.";
 
 /**
@@ -49,7 +49,7 @@ export async function resolveRevisionSpan(
 ): Promise<RevisionSpan> {
   const { since, until } = period;
   const { revision: newest } = await currentHeader(selection, client);
-  if (hasTime(period) && (await fetchRevisionTimes([newest], client)) === undefined) throw usageError(NO_TIMES);
+  if (hasTime(period) && (await fetchRevisionTimes([newest], client)) === undefined) throw usageError(NO_TIMES_MESSAGE);
   for (const moment of [since, until])
     if (moment !== undefined && "revision" in moment && moment.revision > newest + Number(moment === since))
       throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${newest}.`);
@@ -69,25 +69,25 @@ export function hasTime({ since, until }: Period): boolean {
 
 /** Yields the writes and gaps in revision order. Kubernetes compacts often, so the read may run into a compaction more than once. */
 export async function* pastWrites(
-  options: PastReading,
+  options: PastReadOptions,
   client: QuorateClient,
 ): AsyncGenerator<PastItem, void> {
-  const { span, selection, reached: onProgress } = options;
+  const { span, selection, onProgress } = options;
   const since = options.since !== undefined && "time" in options.since ? options.since.time : undefined;
   for (let { after } = span; after < span.until;) {
     const compaction = yield* historyWrites({ after, until: span.until }, selection, client, onProgress);
     if (compaction === undefined) return;
     const compacted = { after: compaction.reached, until: Math.min(compaction.compactRevision, span.until) };
     after = compacted.until;
-    if (options.beginsAfter !== undefined && compacted.after === span.after) {
-      options.beginsAfter(compaction.compactRevision);
+    if (options.onHistoryStart !== undefined && compacted.after === span.after) {
+      options.onHistoryStart(compaction.compactRevision);
       continue;
     }
     const choice = await options.findBackups("The history is compacted").catch((error: unknown) => {
       if (error instanceof CommandError) return error;
       throw error;
     });
-    if (choice instanceof CommandError) yield { kind: "gap", gap: { ...compacted, why: choice.message } };
-    else yield* backupWrites(compacted, { choice, selection, since, client, reached: onProgress });
+    if (choice instanceof CommandError) yield { kind: "gap", gap: { ...compacted, reason: choice.message } };
+    else yield* backupWrites(compacted, { choice, selection, since, client, onProgress });
   }
 }

@@ -1,6 +1,6 @@
 /** Builds the `quorate undelete` commands that undo the shown changes. */
 import type { Command } from "commander";
-import { repeatedCommand } from "../../terminal/repeated-command";
+import { rewriteCommandLine } from "../../terminal/repeated-command";
 import { bytesToArg } from "../../terminal/word-bytes";
 import { SINGLE_KEYS_MAX, type ChangeReport, type UndoableKey } from "./change-report";
 import type { ChangeSelection, SelectionFlags } from "./change-selection";
@@ -42,7 +42,7 @@ export function undoAdvice(
     const args = keyArg[0]?.startsWith("-")
       ? [...keyFlags, ...otherFlags, "--", ...keyArg]
       : [...keyFlags, ...keyArg, ...otherFlags];
-    return repeatedCommand(["undelete", ...args], [], []);
+    return rewriteCommandLine(["undelete", ...args], [], []);
   };
   const exact = (commands: readonly string[]): UndoAdvice => ({ commands, isWider: false });
   if (first === undefined) return exact([]);

@@ -39,8 +39,8 @@ const sound: DiagnosisInput = {
   overview: undefined,
   alarms: [],
   backups: undefined,
-  shape: [],
-  others: [],
+  topologyAdvice: [],
+  otherFindings: [],
 };
 const troubles = (facts: Partial<DiagnosisInput>): string[] =>
   diagnose({ ...sound, ...facts })
@@ -63,7 +63,7 @@ function withOverview(
     },
     ...change,
   }));
-  const members = listed.map((seen, at) => ({ ...member(at + 1, {}, seen.role === "learner"), seen }));
+  const members = listed.map((seen, at) => ({ ...member(at + 1, {}, seen.role === "learner"), overviewEntry: seen }));
   const serviceCounts = { gateways: 5, fanouts: 5, brokers: 5 };
   return {
     ...sound,

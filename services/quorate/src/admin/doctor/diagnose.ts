@@ -21,7 +21,7 @@ import {
   summarizeWitness,
   witnessText,
   expiryText,
-  minuteText,
+  formatUtcMinute,
 } from "@quorate/inspection";
 import { ok, warning, type Advice, type Finding } from "@quorate/options";
 import { hasVote, isMajority, roleOfLearnerFlag } from "@quorate/quorum";
@@ -34,7 +34,7 @@ export interface ExaminedMember {
   /** Why there is no response. */
   readonly failure: string | undefined;
   /** The member's entry in the cluster overview. etcd has no overview. */
-  readonly seen?: MemberOverview | undefined;
+  readonly overviewEntry?: MemberOverview | undefined;
 }
 
 /** Everything that `quorate doctor` has collected about a cluster. */
@@ -49,9 +49,9 @@ export interface DiagnosisInput {
   /** True if the cluster stores the data of a Kubernetes. Such a store is usually backed up by snapshots, without an agent. */
   readonly servesKubernetes?: boolean;
   /** Hints about the numbers of members and brokers. */
-  readonly shape: readonly Advice[];
+  readonly topologyAdvice: readonly Advice[];
   /** Findings of other checks. */
-  readonly others: readonly Finding[];
+  readonly otherFindings: readonly Finding[];
 }
 
 const SEVERITY: Readonly<Record<Finding["state"], number>> = { error: 0, warning: 1, ok: 2 };
@@ -72,7 +72,7 @@ export function diagnose(input: DiagnosisInput): Finding[] {
       : []),
     ...(input.overview
       ? findProblems(overview)
-      : findProblems({ ...overview, members: membersWithKnownState }, { hasLeader: true, heals: undefined })),
+      : findProblems({ ...overview, members: membersWithKnownState }, { hasLeader: true, hasAutoHeal: undefined })),
     ...input.members.flatMap(clientAddressFindings),
     // A topology that can't lose a site is the operator's choice, so it is no warning.
     ...sites.map((site) => ok(`site ${site.name}`, siteText(site))),
@@ -80,8 +80,8 @@ export function diagnose(input: DiagnosisInput): Finding[] {
     ...members.flatMap((member) => healthyFindings(member, standbySites)),
     ...serviceFindings(overview),
     ...backupFindings(input),
-    ...input.shape.map((advice) => warning("members", advice)),
-    ...input.others,
+    ...input.topologyAdvice.map((advice) => warning("members", advice)),
+    ...input.otherFindings,
   ];
   const subjectsWithProblems = new Set(findings.filter(({ state }) => state !== "ok").map(({ subject }) => subject));
   return findings
@@ -116,14 +116,14 @@ function overviewFromStatuses({ members, alarms }: DiagnosisInput): BasicOvervie
 }
 
 function majorityFinding(overview: BasicOverview, input: DiagnosisInput): Finding {
-  const { voters, up, spare, state } = assessQuorum(overview.members);
+  const { voters, up, margin: spare, state } = assessQuorum(overview.members);
   const examined = input.members.filter(({ member }) =>
     hasVote({ role: roleOfLearnerFlag(member.isLearner) }),
   );
   const withoutAddress = examined.filter(cannotBeQueried).length;
   if (input.overview === undefined && withoutAddress > 0)
     return ok("majority", `there is a leader; ${withoutAddress} of ${voters} voters have no client address to ask`);
-  const respondingCount = examined.filter(({ status, seen: overviewEntry }) => (status ?? overviewEntry?.state) !== undefined).length;
+  const respondingCount = examined.filter(({ status, overviewEntry }) => (status ?? overviewEntry?.state) !== undefined).length;
   const count = `${up} of ${voters} voters ${up === respondingCount ? "answer" : "can vote"}`;
   // The cluster has a leader, so a majority runs, although doctor can't reach it.
   if (input.overview === undefined && spare < 0)
@@ -149,21 +149,21 @@ function majorityFinding(overview: BasicOverview, input: DiagnosisInput): Findin
 
 /** Returns a finding about the fault tolerance of the whole cluster, unless the finding about the majority or `findProblems` already covers it. */
 function faultToleranceFindings(overview: Overview): Finding[] {
-  if (assessQuorum(overview.members).spare <= 0 || singleServiceProblem(overview)) return [];
+  if (assessQuorum(overview.members).margin <= 0 || singleServiceProblem(overview)) return [];
   const { text } = assessFaultTolerance(overview);
   // If a voter is down, the finding about the majority warns of it.
   return [ok(FAULT_TOLERANCE, text)];
 }
 
 /** Returns true if nothing could be learned about a member: it runs without a gateway of its own, and isn't in an overview. */
-function cannotBeQueried({ member, status, failure, seen: overviewEntry }: ExaminedMember): boolean {
+function cannotBeQueried({ member, status, failure, overviewEntry }: ExaminedMember): boolean {
   const hasGateway = member.clientUrls.length > 0 && (status ?? failure) !== undefined;
   return member.name !== "" && !hasGateway && overviewEntry === undefined;
 }
 
 /** Returns the findings that only a request to the member's client address can reveal. */
 function clientAddressFindings(examined: ExaminedMember): Finding[] {
-  const { member, status, failure, seen: overviewEntry } = examined;
+  const { member, status, failure, overviewEntry } = examined;
   const { name } = member;
   if (cannotBeQueried(examined)) return [ok(name, "it has no client address to ask")];
   // `findProblems` already reports a member that is out of service.
@@ -219,7 +219,7 @@ function serviceFindings({ details, time }: BasicOverview): Finding[] {
     ...credentials
       .filter(({ renewBy }) => time < renewBy)
       .map((credential) =>
-        ok("credentials", `${credential.owner}: ${expiryText(credential, time)}, on ${minuteText(credential.expiresAt)}`),
+        ok("credentials", `${credential.owner}: ${expiryText(credential, time)}, on ${formatUtcMinute(credential.expiresAt)}`),
       ),
   ];
 }

@@ -1,7 +1,7 @@
 import { hexId } from "@quorate/base";
 import { QuorateError, type Member, type MemberStatus, type QuorateClient } from "@quorate/client";
 import {
-  cutOffProblem,
+  partitionProblem,
   fullQuotaProblems,
   leaderlessCopyProblem,
   machineProblems,
@@ -21,7 +21,7 @@ import { readGauges } from "../inspect/quota-gauges";
 import { clusterAdvice } from "../../connection/cluster-advice";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { resolveEndpointFlags, findInstallation } from "../../connection/cluster-resolver";
-import { withClient, type ReachedCluster } from "../../connection/connection";
+import { withClient, type ConnectionInfo } from "../../connection/connection";
 import { homeStatus } from "../../connection/silent-home";
 import { withEtcdctlVariables } from "../../endpoints/endpoint-settings";
 import { parseOutputFormat } from "../../output/output-format";
@@ -32,7 +32,7 @@ import {
   keptWritesFindings,
   lacksClientCertificate,
   fetchOverviewAt,
-  secondClusterProblem,
+  splitBrainProblem,
   probeStatus,
   type StatusProbe,
 } from "./other-members";
@@ -65,7 +65,7 @@ export function doctorCommand(): Command {
         const [clusterFindings, splitBrain, keptWrites] = await Promise.all([
           listed ? examine(client, listed, survey, flags, connection) : leaderlessFindings(survey),
           status &&
-            secondClusterProblem({ status, overview }, probes, (url) =>
+            splitBrainProblem({ status, overview }, probes, (url) =>
               url === undefined ? fetchOverview(client) : fetchOverviewAt(url, flags),
             ),
           keptWritesFindings(client, overview),
@@ -116,7 +116,7 @@ function leaderlessFindings({ status: ownStatus, overview, probes }: Survey): Fi
     );
   });
   if (membersWithLeader.length > 0)
-    return [cutOffProblem(membersWithLeader), ...(hasLeader ? findProblems(overview) : machineProblems(overview))];
+    return [partitionProblem(membersWithLeader), ...(hasLeader ? findProblems(overview) : machineProblems(overview))];
   if (overview.isWithoutBroker === true) return findProblems(overview);
   const copy = leaderlessCopyProblem(overview.members);
   const cause = noLeaderProblem(overview.members);
@@ -129,7 +129,7 @@ async function examine(
   listed: readonly Member[],
   survey: Survey,
   flags: OutputFlags,
-  connection: ReachedCluster,
+  connection: ConnectionInfo,
 ): Promise<Finding[]> {
   const { overview } = survey;
   const members = listed.map((member) => examineMember(member, survey));
@@ -161,7 +161,7 @@ async function examine(
     gateways: overview?.details?.gateways,
     // Lists the members that must have a gateway of their own name. Only `quorate member` has one, and only it has HTTP or Unix peer URLs. A member that is down has its own finding. A raft-node reports no peer URL, even if `member add` has listed one for it.
     memberNames: members
-      .filter(({ seen: overviewEntry }) => overviewEntry === undefined || (overviewEntry.state !== undefined && overviewEntry.peerUrls.length !== 0))
+      .filter(({ overviewEntry }) => overviewEntry === undefined || (overviewEntry.state !== undefined && overviewEntry.peerUrls.length !== 0))
       .map(({ member }) => member)
       .filter(({ name, peerUrls }) => name !== "" && /^(?:http|unix)/.test(peerUrls.join()))
       .map(({ name }) => name),
@@ -174,8 +174,8 @@ async function examine(
       alarms,
       backups,
       servesKubernetes: backups !== undefined && "failure" in backups && (await servesKubernetes(client)),
-      shape: topologyAdvice,
-      others: [...clocks, ...certificates, ...quotas, ...pings],
+      topologyAdvice,
+      otherFindings: [...clocks, ...certificates, ...quotas, ...pings],
     }),
     ...security,
   ];
@@ -204,8 +204,8 @@ function examineMember(member: Member, { probes, status: ownStatus, overview }: 
   // A gateway without a home member answers for the leader.
   const isOwn = status?.memberId === member.id && status.clusterId === ownStatus?.clusterId;
   const overviewEntry = overview?.members.find(({ id }) => id === hexId(member.id));
-  if (needsTlsFiles === true && overviewEntry !== undefined) return { member, status, failure: undefined, seen: overviewEntry };
-  return { member, status: isOwn ? status : undefined, failure, seen: overviewEntry };
+  if (needsTlsFiles === true && overviewEntry !== undefined) return { member, status, failure: undefined, overviewEntry };
+  return { member, status: isOwn ? status : undefined, failure, overviewEntry };
 }
 
 /**
@@ -213,7 +213,7 @@ function examineMember(member: Member, { probes, status: ownStatus, overview }: 
  *
  * @returns `undefined` at a client address that leads to no broker, and for a development cluster, which needs no backups.
  */
-async function fetchBackupStatus(flags: OutputFlags, connection: ReachedCluster): Promise<DiagnosisInput["backups"]> {
+async function fetchBackupStatus(flags: OutputFlags, connection: ConnectionInfo): Promise<DiagnosisInput["backups"]> {
   if (connection.isDevelopment) return undefined;
   const isInstalled = findInstallation(flags) !== undefined;
   if (connection.servers.length === 0 && !isInstalled) return undefined;

@@ -12,7 +12,7 @@ export interface Handshake {
 }
 
 /** Completes a TLS handshake with the user's client certificate, and closes the connection. Returns `undefined` if that fails. */
-export async function shakeHands(
+export async function probeTls(
   url: string,
   files: CertificateFiles,
   expects: "server" | "anybody",

@@ -1,7 +1,7 @@
 import type { MemberStatus, QuorateClient } from "@quorate/client";
 import type { MemberOverview, MemberState, Overview } from "@quorate/inspection";
 import { sampleState } from "../../../../../libs/inspection/testing/sample-machine";
-import { keptWritesFindings, secondClusterProblem } from "./other-members";
+import { keptWritesFindings, splitBrainProblem } from "./other-members";
 
 type Histories = NonNullable<MemberState["machine"]>["histories"];
 
@@ -30,7 +30,7 @@ describe("a response at a member's client address", () => {
     overview("3", [{ clusterId: "8" }, { clusterId: "9", mark: 1, fork: { term: 2, index, revision: 5 } }]);
   const judge = async (status: MemberStatus, seen: Overview, ownAgain = own.overview) => {
     const responses = [{ url: "a", status, failure: undefined }];
-    return (await secondClusterProblem(own, responses, (url) => Promise.resolve(url ? seen : ownAgain)))?.text;
+    return (await splitBrainProblem(own, responses, (url) => Promise.resolve(url ? seen : ownAgain)))?.text;
   };
 
   it.each<readonly [string, MemberStatus, Overview, string]>([

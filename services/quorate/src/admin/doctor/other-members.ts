@@ -1,13 +1,13 @@
 import { hexId, messageOf } from "@quorate/base";
 import { QuorateError, type MemberStatus, type QuorateClient } from "@quorate/client";
-import { advised, assessQuorum, type Overview, type Problem } from "@quorate/inspection";
+import { remedyFields, assessQuorum, type Overview, type Problem } from "@quorate/inspection";
 import { compareCopies, isSameCluster, type Relation } from "@quorate/lineage";
 import type { Finding } from "@quorate/options";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
 import { withEtcdctlVariables } from "../../endpoints/endpoint-settings";
 import { runningCopy } from "../running-copy";
-import { shakeHands } from "./handshake";
+import { probeTls } from "./handshake";
 
 /** The result of a status request to a client address. */
 export interface StatusProbe {
@@ -58,7 +58,7 @@ async function whyUntrusted(urls: string, flags: ConnectionFlags): Promise<strin
   const { cacert, cert, key, insecureSkipTlsVerify } = withEtcdctlVariables(flags, process.env);
   if (cacert !== undefined || insecureSkipTlsVerify === true) return undefined;
   for (const url of urls.split(",")) {
-    const handshake = url.startsWith("https:") ? await shakeHands(url, { cert, key }, "server") : undefined;
+    const handshake = url.startsWith("https:") ? await probeTls(url, { cert, key }, "server") : undefined;
     if (handshake?.isUntrusted !== true) return undefined;
   }
   return `the certificate of ${urls} is not signed by a trusted CA: give that CA with --cacert`;
@@ -82,7 +82,7 @@ const RELATION_TEXTS: Readonly<Record<Relation, string>> = {
  * @param connected The responses of the connected member.
  * @param overviewOf Fetches the overview at a URL, or without a URL from the connected member.
  */
-export async function secondClusterProblem(
+export async function splitBrainProblem(
   connected: { readonly status: MemberStatus; readonly overview: Overview | undefined },
   probes: readonly StatusProbe[],
   overviewOf: (url?: string) => Promise<Overview | undefined>,
@@ -108,7 +108,7 @@ export async function secondClusterProblem(
   const text = (await Promise.all(probes.map(describeConflict))).find((conflict) => conflict !== undefined);
   return text === undefined
     ? undefined
-    : { subject: "two clusters", state: "error", text, ...advised({ kind: "choose-cluster" }) };
+    : { subject: "two clusters", state: "error", text, ...remedyFields({ kind: "choose-cluster" }) };
 }
 
 /** Returns warnings about writes that unresponsive members have kept. Such a member can't report them itself, but the cluster's event timeline may have them. */
@@ -129,7 +129,7 @@ export async function keptWritesFindings(
 
 function leaderWithMajority(overview: Overview | undefined): string | undefined {
   const members = overview?.members ?? [];
-  return assessQuorum(members).spare < 0 ? undefined : members.find(({ role }) => role === "leader")?.id;
+  return assessQuorum(members).margin < 0 ? undefined : members.find(({ role }) => role === "leader")?.id;
 }
 
 function withClientAt<T>(

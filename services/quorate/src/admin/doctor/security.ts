@@ -2,7 +2,7 @@ import type { BackupFacts, GatewayFacts, OpenAddressFacts } from "@quorate/inspe
 import { isLocalUrl, ok, warning, type Advice, type Finding } from "@quorate/options";
 import { oldProgramAdvice, validityFinding } from "@quorate/member";
 import type { EndpointFlags } from "../../endpoints/endpoint-flags";
-import { shakeHands } from "./handshake";
+import { probeTls } from "./handshake";
 
 export interface SecurityInput {
   /** Whether authentication is enabled. `undefined` if the cluster doesn't report it. */
@@ -145,7 +145,7 @@ export async function checkServedCertificates(
       .filter((url) => url.startsWith("https:"))
       .map(async (url) => {
         // Only the certificate's dates matter here, so it is accepted even if it is no longer trusted.
-        const certificate = (await shakeHands(url, { cert, key }, "anybody"))?.certificate;
+        const certificate = (await probeTls(url, { cert, key }, "anybody"))?.certificate;
         if (certificate === undefined) return undefined;
         const subject = `certificate of ${url}`;
         return (

@@ -123,7 +123,7 @@ async function exportKeys(
   let total = 0;
   for await (const page of keyPages(client, request.range, request.revision)) {
     if (revision === 0) {
-      ({ revision, left: total } = page);
+      ({ revision, remainingKeys: total } = page);
       const { range, users, quotas } = request;
       if (range.end === undefined && total === 0)
         throw new CommandError("That key doesn't exist. For all keys that begin with it, add --prefix.");

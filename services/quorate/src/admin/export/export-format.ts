@@ -203,7 +203,7 @@ export function decodeLine(line: string): ExportLine {
  * @throws {SyntaxError} The line is not JSON.
  * @throws {z.ZodError} It is not a key with a value.
  */
-export function decodeTypedKey(line: string): Pick<KeyValueFields, "key" | "value"> {
+export function decodeHandwrittenKey(line: string): Pick<KeyValueFields, "key" | "value"> {
   return handwrittenKey.parse(JSON.parse(line));
 }
 

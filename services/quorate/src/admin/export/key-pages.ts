@@ -15,7 +15,7 @@ export interface KeyPage {
   readonly revision: number;
   readonly clusterId: bigint;
   /** Number of remaining keys, including this page. */
-  readonly left: number;
+  readonly remainingKeys: number;
   readonly keyValues: readonly KeyValue[];
 }
 
@@ -51,7 +51,7 @@ export async function* keyPages(
     }
     const { header, keyValues, count: remainingKeys } = page;
     if (readRevision === 0) readRevision = page.revision;
-    yield { revision: readRevision, clusterId: header.clusterId, left: remainingKeys, keyValues };
+    yield { revision: readRevision, clusterId: header.clusterId, remainingKeys, keyValues };
     const last = keyValues.at(-1);
     if (!page.more || last === undefined || remainingRange.end === undefined) return;
     remainingRange = { start: successorOf(last.key), end: remainingRange.end };

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncDirectoryAsync } from "@quorate/files";
 import { CommandError } from "../../terminal/command-error";
-import { systemReason } from "@quorate/options";
+import { describeFileError } from "@quorate/options";
 
 export interface Output {
   write(text: string): Promise<void>;
@@ -15,7 +15,7 @@ export class OutputFile implements Output, AsyncDisposable {
 
   private constructor(
     private readonly path: string,
-    private readonly partial: string,
+    private readonly partialPath: string,
     private readonly handle: FileHandle,
   ) {}
 
@@ -31,7 +31,7 @@ export class OutputFile implements Output, AsyncDisposable {
       return new OutputFile(path, partial, await open(partial, "w", 0o600));
     } catch (cause) {
       throw new CommandError(
-        `Cannot write ${path}: ${systemReason(cause, path)}. Choose another ${options.argument ?? "--output"}.`,
+        `Cannot write ${path}: ${describeFileError(cause, path)}. Choose another ${options.argument ?? "--output"}.`,
         1,
         { cause },
       );
@@ -45,13 +45,13 @@ export class OutputFile implements Output, AsyncDisposable {
   /** Completes the file. Call this after the last write. */
   async finish(): Promise<void> {
     await this.handle.sync();
-    await rename(this.partial, this.path);
+    await rename(this.partialPath, this.path);
     this.#isComplete = true;
     await syncDirectoryAsync(dirname(this.path));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.handle.close();
-    if (!this.#isComplete) await rm(this.partial, { force: true });
+    if (!this.#isComplete) await rm(this.partialPath, { force: true });
   }
 }

@@ -112,7 +112,7 @@ export class ExportedContents implements ImportSource {
     return header;
   }
 
-  #parseLine({ number, text, isEnded }: NumberedLine): ExportLine {
+  #parseLine({ number, text, hasLineEnd: isEnded }: NumberedLine): ExportLine {
     try {
       return decodeLine(text);
     } catch (cause) {

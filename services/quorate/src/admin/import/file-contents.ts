@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { editedText, FILE_HEAD_BYTES, detectFileKind, bytesToHex } from "@quorate/base";
+import { decodeTextFile, FILE_HEAD_BYTES, detectFileKind, bytesToHex } from "@quorate/base";
 import {
   CorruptDatabaseError,
   DatabaseReader,
@@ -15,7 +15,7 @@ import { ExportedContents } from "./exported-contents";
 import { readNumberedLines } from "./file-lines";
 import type { ImportSource } from "./import-source";
 import { refuseStaleDatabase, type StaleFlags } from "./stale-database";
-import { TypedContents } from "./typed-contents";
+import { HandwrittenContents } from "./typed-contents";
 
 /**
  * Detects the format of a file, and checks its contents.
@@ -29,7 +29,7 @@ export function openImportSource(
   // A pipe has no size, and can't be read twice.
   if (file.size === 0) throw unsupportedFileError(file, "empty, or a pipe");
   const head = file.readAt(0, FILE_HEAD_BYTES);
-  const text = editedText(head).trimStart();
+  const text = decodeTextFile(head).trimStart();
   const kind = detectFileKind(head);
   if (kind === undefined && text.startsWith("{")) return jsonContents(file, options);
   // A tar archive may contain a database at the offset of bbolt's second meta page, and so look like a database itself.
@@ -56,7 +56,7 @@ function jsonContents(file: InputFile, options: { readonly checkHash: boolean })
   if (/^\{\s*"header"\s*:/.test(line)) throw unsupportedFileError(file, "the output of `get -w json`");
   if (line === "{") throw unsupportedFileError(file, "JSON that is spread over several lines");
   const isExport = /[{,]\s*"format"\s*:/.test(line) && !/[{,]\s*"key(?:Base64)?"\s*:/.test(line);
-  return isExport ? new ExportedContents(file, options) : new TypedContents(file);
+  return isExport ? new ExportedContents(file, options) : new HandwrittenContents(file);
 }
 
 function unsupportedFileError({ path }: InputFile, kind: string): CommandError {

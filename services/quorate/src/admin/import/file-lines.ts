@@ -14,7 +14,7 @@ export interface NumberedLine {
   /** The line without its line end. */
   readonly text: string;
   /** False for a last line without a line end. */
-  readonly isEnded: boolean;
+  readonly hasLineEnd: boolean;
 }
 
 /**
@@ -40,14 +40,14 @@ export function* readNumberedLines({ path, size, readAt }: InputFile): Generator
     partialLine = lines.pop()!;
     for (const text of lines) {
       number += 1;
-      if (text.trim() !== "") yield { number, text, isEnded: true };
+      if (text.trim() !== "") yield { number, text, hasLineEnd: true };
     }
     if (partialLine.length > EXPORT_LINE_BYTES_MAX)
       throw new CommandError(`${path} is not an export: line ${number + 1} is too long`);
   }
   partialLine += decode(size);
   if (partialLine.trim() !== "")
-    yield { number: number + 1, text: partialLine.replace(/\r$/, ""), isEnded: partialLine.endsWith("\r") };
+    yield { number: number + 1, text: partialLine.replace(/\r$/, ""), hasLineEnd: partialLine.endsWith("\r") };
 }
 
 /** Says why a line could not be decoded. */

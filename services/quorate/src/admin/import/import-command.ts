@@ -7,7 +7,7 @@ import { parseOutputFormat, renderCounts, textLine } from "../../output/output-f
 import { openImportSource } from "./file-contents";
 import type { CurrentKey, ImportSource } from "./import-source";
 import { ImportTarget } from "./import-target";
-import { systemReason } from "@quorate/options";
+import { describeFileError } from "@quorate/options";
 import { InputFile } from "@quorate/etcd-data";
 import { LeaseRenewer } from "./lease-renewer";
 import { ProgressLine } from "../../terminal/progress-line";
@@ -74,7 +74,7 @@ async function importContents(
   const target = new ImportTarget(client);
   const { keyCount, leases, users, quotas = [] } = contents;
   await requireQuorum(client);
-  const keysBefore = await target.firstKeyCount();
+  const keysBefore = await target.initialKeyCount();
   if (keysBefore > 0 && flags.intoNonEmpty !== true) {
     throw new CommandError(
       `The cluster holds ${keysBefore} keys already. Import into an empty one, or add --into-non-empty, which overwrites keys with the ` +
@@ -82,11 +82,11 @@ async function importContents(
     );
   }
   if (users !== undefined) await requireUsableLogins(client, users, flags.withoutPasswords === true);
-  await target.requireFitting(contents.keys());
+  await target.checkSizeLimits(contents.keys());
   await using renewer = new LeaseRenewer(target);
   const progress = new ProgressLine(process.stderr);
   await forEachConcurrently(leases, async (lease) => {
-    if (await target.grant(lease)) renewer.granted(lease);
+    if (await target.grant(lease)) renewer.add(lease);
   });
   const forEachBatch = async (label: string, action: (keys: readonly CurrentKey[]) => Promise<void>): Promise<void> => {
     await forEachConcurrently(batchesOf(contents.keys()), async (keys) => {
@@ -145,6 +145,6 @@ function openInput(path: string): InputFile {
   try {
     return new InputFile(path);
   } catch (cause) {
-    throw new CommandError(`Cannot read ${path}: ${systemReason(cause)}.`, 1, { cause });
+    throw new CommandError(`Cannot read ${path}: ${describeFileError(cause)}.`, 1, { cause });
   }
 }

@@ -24,7 +24,7 @@ export class ImportTarget {
   constructor(private readonly client: QuorateClient) {}
 
   /** Counts the keys before the import. The request isn't retried, so that the user learns at once if the cluster can't be reached. */
-  async firstKeyCount(): Promise<number> {
+  async initialKeyCount(): Promise<number> {
     return (await this.client.range(everyKey(), { countOnly: true })).count;
   }
 
@@ -38,7 +38,7 @@ export class ImportTarget {
    *
    * @throws {CommandError} The cluster rejects one of them.
    */
-  async requireFitting(keys: Iterable<CurrentKey>): Promise<void> {
+  async checkSizeLimits(keys: Iterable<CurrentKey>): Promise<void> {
     let largest: CurrentKey | undefined;
     let longest: CurrentKey | undefined;
     for (const key of keys) {

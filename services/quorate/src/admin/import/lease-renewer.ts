@@ -20,7 +20,7 @@ export class LeaseRenewer implements AsyncDisposable {
   }
 
   /** Starts to renew the lease. */
-  granted(lease: ImportedLease): void {
+  add(lease: ImportedLease): void {
     this.#renewals.set(lease.id, { lease, dueAt: nextRenewalTime(lease) });
   }
 

@@ -1,7 +1,7 @@
 import { realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { hasSnapshotDigest, detectStaleness, type DatabaseReader, type InputFile } from "@quorate/etcd-data";
-import { isEtcdFencedOff, isSeenRestore } from "@quorate/member";
+import { isEtcdFencedOff, hasRestoreMarker } from "@quorate/member";
 import { Option } from "commander";
 import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
@@ -31,7 +31,7 @@ export function refuseStaleDatabase(
   if (hasSnapshotDigest(size) || acceptStale === true) return;
   if (
     detectStaleness(reader, readAt) === "left-behind" ||
-    isSeenRestore(path) ||
+    hasRestoreMarker(path) ||
     isInTakenOverDirectory(realpathSync(path))
   )
     throw new CommandError([

@@ -1,12 +1,12 @@
 import { binaryString } from "@quorate/base";
 import { CommandError } from "../../terminal/command-error";
-import { decodeTypedKey } from "../export/export-format";
+import { decodeHandwrittenKey } from "../export/export-format";
 import { readNumberedLines, describeDecodeError, type NumberedLine } from "./file-lines";
 import type { CurrentKey, ImportSource } from "./import-source";
 import type { InputFile } from "@quorate/etcd-data";
 
 /** Reads a file with `{"key": …, "value": …}` on each line, in any order. It has no header and no hash. */
-export class TypedContents implements ImportSource {
+export class HandwrittenContents implements ImportSource {
   readonly revision = 0;
   readonly leases = [];
   readonly users = undefined;
@@ -34,7 +34,7 @@ export class TypedContents implements ImportSource {
 
   #parseKey(line: NumberedLine): CurrentKey {
     try {
-      return { ...decodeTypedKey(line.text), lease: 0n };
+      return { ...decodeHandwrittenKey(line.text), lease: 0n };
     } catch (cause) {
       throw this.#invalidLineError(line, describeDecodeError(cause));
     }

@@ -9,8 +9,8 @@ import { PORTS, SECRETS, urlOf } from "../../installation/layout";
 import { CommandError } from "../../terminal/command-error";
 import { shellQuote } from "../../terminal/command-name";
 import { writeBrokerConfig } from "../broker/broker-config-command";
-import { CertificateDirectory, type Owner } from "../certs/certificate-folder";
-import { AUTHORITY_DAYS, checkHosts, DAYS } from "../certs/certs-command";
+import { CertificateDirectory, type CertificateOwner } from "../certs/certificate-folder";
+import { DEFAULT_CA_DAYS, checkHosts, DEFAULT_CERTIFICATE_DAYS } from "../certs/certs-command";
 import { machineFiles } from "./machine-files";
 
 const ENVIRONMENT_FILE = "env.sh";
@@ -145,12 +145,12 @@ export class ClusterDirectory {
 
   #makeSecrets({ cluster, members }: ClusterPlan, clients: readonly string[]): void {
     const owners = [
-      ...members.map(({ name, hosts }): Owner => ({ kind: "members", name, hosts })),
-      ...clients.map((name): Owner => ({ kind: "clients", name })),
+      ...members.map(({ name, hosts }): CertificateOwner => ({ kind: "members", name, hosts })),
+      ...clients.map((name): CertificateOwner => ({ kind: "clients", name })),
     ];
-    this.#certificates.createAuthorities(Number(AUTHORITY_DAYS));
+    this.#certificates.createAuthorities(Number(DEFAULT_CA_DAYS));
     for (const owner of owners)
-      if (!this.#certificates.has(owner)) this.#certificates.issue(owner, Number(DAYS));
+      if (!this.#certificates.has(owner)) this.#certificates.issue(owner, Number(DEFAULT_CERTIFICATE_DAYS));
     // Its warnings are ignored: they concern brokers that the user configures, but a member configures its own.
     writeBrokerConfig(
       {

@@ -1,11 +1,11 @@
 import { pause, printable } from "@quorate/base";
 import { QuorateError, type QuorateClient } from "@quorate/client";
-import { clockText, type ClusterEvent } from "@quorate/inspection";
+import { formatUtcSecond, type ClusterEvent } from "@quorate/inspection";
 import type { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { wantsJson, parseOutputFormat, table, textLines } from "../../output/output-format";
-import { explainLack, sinceTime } from "./inspection-flags";
+import { explainIfEtcd, parseSinceFlag } from "./inspection-flags";
 
 interface EventsFlags extends OutputFlags {
   readonly since?: string;
@@ -29,10 +29,10 @@ export function eventsCommand(): Command {
     .option("-f, --follow", "go on printing new events, until Ctrl-C; with -w json, one event a line")
     .action(async (flags: EventsFlags) => {
       const isJson = wantsJson(flags);
-      const since = flags.since === undefined ? 0 : sinceTime(flags.since, Date.now());
+      const since = flags.since === undefined ? 0 : parseSinceFlag(flags.since, Date.now());
       const { stdout, stderr } = process;
       await withClient({ ...flags, healthIsEnough: true }, async (client) => {
-        const timeline = await client.inspection.events({ since }).catch(explainLack);
+        const timeline = await client.inspection.events({ since }).catch(explainIfEtcd);
         const { events } = timeline;
         if (flags.follow === true)
           return follow(client, since, events, isJson ? (event) => JSON.stringify(event) : eventLine);
@@ -42,7 +42,7 @@ export function eventsCommand(): Command {
           stdout.write(
             table(
               ["TIME", "KIND", "EVENT"],
-              events.map(({ time, kind, text }) => [clockText(time), kind, text]),
+              events.map(({ time, kind, text }) => [formatUtcSecond(time), kind, text]),
             ),
           );
         else stdout.write(textLines(events.map(eventLine)));
@@ -51,7 +51,7 @@ export function eventsCommand(): Command {
 }
 
 function eventLine({ time, kind, text }: ClusterEvent): string {
-  return printable(`${clockText(time)}  ${kind.padEnd(15)}  ${text}`);
+  return printable(`${formatUtcSecond(time)}  ${kind.padEnd(15)}  ${text}`);
 }
 
 /** Polls the timeline and prints new events, until interrupted. It keeps polling after errors, because people watch it precisely when the cluster is in trouble. */

@@ -7,7 +7,7 @@ import { CommandError, usageError } from "../../terminal/command-error";
  *
  * @throws {CommandError} It is neither a time nor a duration.
  */
-export function sinceTime(text: string, now: number): number {
+export function parseSinceFlag(text: string, now: number): number {
   const ago = /^\d/.test(text) && !text.includes("-") ? parseDurationMs(text) : undefined;
   const time = new Date(ago === undefined ? text : now - ago).getTime();
   if (Number.isNaN(time))
@@ -23,7 +23,7 @@ export function lacksInspection(error: unknown): boolean {
 }
 
 /** Rethrows an error, with an explanation if the cause is that the cluster runs etcd. */
-export function explainLack(error: unknown): never {
+export function explainIfEtcd(error: unknown): never {
   if (!lacksInspection(error)) throw error;
   const text = "This cluster can't answer that: it runs etcd.";
   throw new CommandError(text, 1, { cause: error });

@@ -1,5 +1,5 @@
 import { QuorateError, type QuorateClient, type Quota } from "@quorate/client";
-import { fullestFirst, toQuotaGauges, keyText, type QuotaGauge } from "@quorate/inspection";
+import { sortByUtilization, toQuotaGauges, keyText, type QuotaGauge } from "@quorate/inspection";
 
 const NO_QUOTAS_CODES: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITION"];
 
@@ -7,7 +7,7 @@ const NO_QUOTAS_CODES: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITIO
 export async function readGauges(client: QuorateClient): Promise<QuotaGauge[]> {
   try {
     const quotas = await client.quotas.list();
-    return fullestFirst(quotas.flatMap((quota) => toQuotaGauges(quotaOwnerOf(quota), quota.limits, quota.use)));
+    return sortByUtilization(quotas.flatMap((quota) => toQuotaGauges(quotaOwnerOf(quota), quota.limits, quota.use)));
   } catch (error) {
     if (error instanceof QuorateError && NO_QUOTAS_CODES.includes(error.code)) return [];
     throw error;

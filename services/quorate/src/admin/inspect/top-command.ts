@@ -9,8 +9,8 @@ import {
   RANKINGS,
   rankingTable,
   quotaTable,
-  slowedTable,
-  slowTable,
+  throttlingTable,
+  slowRequestTable,
   summarizeHealth,
   watcherTable,
   type Overview,
@@ -21,7 +21,7 @@ import { Option, type Command } from "commander";
 import { CommandError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
-import { explainLack } from "./inspection-flags";
+import { explainIfEtcd } from "./inspection-flags";
 import { wantsJson, textLines } from "../../output/output-format";
 import { wholeNumber } from "../../terminal/whole-number";
 
@@ -47,7 +47,7 @@ export function topCommand(): Command {
       const isJson = wantsJson(flags);
       const rowsMax = wholeNumber("--limit", flags.limit, { min: 1, max: ROWS_MAX });
       const fetchLines = async (client: QuorateClient): Promise<string[]> => {
-        const overview = await client.inspection.overview().catch(explainLack);
+        const overview = await client.inspection.overview().catch(explainIfEtcd);
         if (overview.details === undefined)
           throw new CommandError("Only users with the role root may see the load. Give such a --user.");
         return isJson
@@ -86,8 +86,8 @@ function topLines(overview: Overview, details: OverviewDetails, rowsMax: number,
     loadText(activity),
     ...alignTables(RANKINGS.map((ranking) => rankingTable(activity, ranking, rowsMax, order))),
     ...alignTables([{ head, rows: rows.filter(([, watchers]) => watchers !== "0").slice(0, rowsMax) }]),
-    ...alignTables([slowedTable(activity, rowsMax), quotaTable(details.quotas, rowsMax)]),
-    ...alignTables([slowTable(activity, rowsMax)]),
+    ...alignTables([throttlingTable(activity, rowsMax), quotaTable(details.quotas, rowsMax)]),
+    ...alignTables([slowRequestTable(activity, rowsMax)]),
   ].map(printable);
 }
 

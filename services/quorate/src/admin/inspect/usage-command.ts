@@ -7,7 +7,7 @@ import {
   numberText,
   quotaTable,
   percentText,
-  shortened,
+  truncateText,
   sizeText,
   USAGE_ORDERS,
   usageTree,
@@ -20,9 +20,9 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { argToBytes } from "../../terminal/word-bytes";
 import { withClient } from "../../connection/connection";
 import { wantsJson, table, textLine } from "../../output/output-format";
-import { tellTerminal, withProgress } from "../../terminal/progress-line";
+import { printIfTerminal, withProgress } from "../../terminal/progress-line";
 import { readGauges } from "./quota-gauges";
-import { explainLack } from "./inspection-flags";
+import { explainIfEtcd } from "./inspection-flags";
 import { wholeNumber } from "../../terminal/whole-number";
 
 interface UsageFlags extends OutputFlags {
@@ -58,9 +58,9 @@ export function usageCommand(): Command {
         // These calls have the short timeout, so a cluster without a majority is reported soon.
         const [{ usedBytes = 0 }] = await Promise.all([client.status(), client.members()]);
         const rows = await withProgress(
-          (seconds) => tellTerminal(`The member is still counting its keys (${seconds} s).`),
+          (seconds) => printIfTerminal(`The member is still counting its keys (${seconds} s).`),
           usageTree(keyText(prefix ?? utf8("")), options, (name) =>
-            client.inspection.usage(parseKeyText(name), callOptions).catch(explainLack),
+            client.inspection.usage(parseKeyText(name), callOptions).catch(explainIfEtcd),
           ),
         );
         const { name } = rows[0]!;
@@ -87,7 +87,7 @@ export function usageCommand(): Command {
 /** Returns the lines that say what the table leaves out. */
 function omittedKeysLines([total, ...parts]: readonly UsageRow[]): string[] {
   const { name, keys } = total!;
-  if (keys === 0) return [name === "" ? "There are no keys." : `No key begins with "${shortened(name)}".`];
+  if (keys === 0) return [name === "" ? "There are no keys." : `No key begins with "${truncateText(name)}".`];
   const omittedKeys = parts.reduce((left, part) => (part.depth === 1 ? left - part.keys : left), keys);
   return omittedKeys > 0
     ? [`Other parts hold ${numberText(omittedKeys)} of these keys. A higher --limit shows more of them.`]
@@ -106,7 +106,7 @@ function renderUsage(rows: readonly UsageRow[]): Uint8Array {
   return table(
     ["PREFIX OR KEY", "SIZE", "SHARE", "KEYS", "GROWTH"],
     rows.map((row) => [
-      "  ".repeat(row.depth) + (shortened(row.name) || "(all keys)"),
+      "  ".repeat(row.depth) + (truncateText(row.name) || "(all keys)"),
       sizeText(row.bytes),
       percentText(row.bytes, rows[0]!.bytes),
       numberText(row.keys),

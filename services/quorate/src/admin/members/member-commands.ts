@@ -12,7 +12,7 @@ import { jsonLine, parseOutputFormat, textLine } from "../../output/output-forma
 import type { HexFlags } from "../../output/simple-text";
 import { printCall, withKnownFormat, type Renderer } from "../../connection/printed-call";
 import { statusRemarks } from "../../connection/cluster-advice";
-import { brokersAround } from "../../connection/local-cluster";
+import { allBrokerAddresses } from "../../connection/local-cluster";
 
 interface PeerUrlFlags extends OutputFlags {
   readonly peerUrls?: string;
@@ -206,7 +206,7 @@ export function statusCommand(): Command {
           const { servers } = connection;
           return {
             status:
-              servers.length === 0 ? memberStatus : { ...memberStatus, brokers: await brokersAround(servers, connection.tls) },
+              servers.length === 0 ? memberStatus : { ...memberStatus, brokers: await allBrokerAddresses(servers, connection.tls) },
             ...(await statusRemarks(client, memberStatus, connection)),
           };
         },

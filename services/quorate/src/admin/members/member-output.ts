@@ -76,7 +76,7 @@ export function renderStatus(
   }
 }
 
-export const MEMBER_HEAD: readonly string[] = [
+export const MEMBER_TABLE_HEADER: readonly string[] = [
   "ID",
   "STATUS",
   "NAME",
@@ -103,7 +103,7 @@ export function renderMembers(
       return textLines(members.map((member) => memberRow(member).join(", ")));
     case "table":
       return table(
-        MEMBER_HEAD,
+        MEMBER_TABLE_HEADER,
         members.map((member) => memberRow(member)),
       );
   }

@@ -1,9 +1,9 @@
 import { CommandError } from "../../terminal/command-error";
 import { countOf } from "../../terminal/whole-number";
-import { STARTED_AT, parseTimeFlag, type GivenTime } from "../restore/time-flag";
+import { STARTED_AT, parseTimeFlag, type ParsedTime } from "../restore/time-flag";
 
 /** A point in the past, given as a revision or as a time. */
-export type Moment = { readonly revision: number } | GivenTime;
+export type Moment = { readonly revision: number } | ParsedTime;
 
 /**
  * Parses the value of a flag that takes a time or a revision.

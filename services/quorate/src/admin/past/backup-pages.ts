@@ -3,15 +3,15 @@ import { tmpdir } from "node:os";
 import { NoSuchBackupError } from "@quorate/backup";
 import { equalBytes } from "@quorate/base";
 import { everyKey, exactly, KeyValue, type Bytes, type KeyRange, type QuorateClient } from "@quorate/client";
-import { scratchRange, type KeyLookup } from "@quorate/restore";
+import { rangeInScratchDirectory, type KeyLookup } from "@quorate/restore";
 import { withRetries } from "../../connection/retries";
 import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
 import { parseRestoreTarget, type BackupChoice } from "../restore/restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
-import { expectBulkData } from "../bulk-data";
+import { tuneForBulkData } from "../bulk-data";
 import { RowProgress } from "../restore/row-progress";
-import { currentHeader, unless, type KeySelection } from "./cluster-reads";
+import { currentHeader, ignoreErrorCode, type KeySelection } from "./cluster-reads";
 import { isInPast, findOwnPastHistories, type OwnPast } from "./own-past";
 
 export interface KeyPage {
@@ -57,7 +57,7 @@ export async function* backupPages(
       ownBackup.check(lookUp);
     };
     const request = { ...state, scratchDirectory: tmpdir(), check, progress: rows.progress };
-    for await (const page of scratchRange(request, { key: range.start, rangeEnd: range.end }))
+    for await (const page of rangeInScratchDirectory(request, { key: range.start, rangeEnd: range.end }))
       yield {
         revision: point.revision,
         latestRevision: point.next?.revision,
@@ -88,7 +88,7 @@ export async function openOwnBackup(
 ): Promise<OwnBackup> {
   const { clusterId } = await currentHeader({ range }, client);
   const overview = withRetries((options) => client.inspection.overview(options));
-  const lineage = (await unless("UNIMPLEMENTED", overview))?.lineage; // etcd has none
+  const lineage = (await ignoreErrorCode("UNIMPLEMENTED", overview))?.lineage; // etcd has none
   const findOwnPast = (all: OpenRestorePoint["histories"]): OwnPast[] => {
     const ownPast = findOwnPastHistories(all, clusterId, lineage);
     onHistories?.(ownPast);
@@ -113,7 +113,7 @@ export async function openOwnBackup(
       );
     printWarning(`${warning}. They may have another cluster's keys`);
   };
-  expectBulkData();
+  tuneForBulkData();
   const owned = stack.move();
   return { opened, past, check, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
@@ -154,7 +154,7 @@ export async function liveSample(
     (await withRetries((options) => client.range(keys, { ...options, revision, limit: SAMPLE_SIZE })))
       .keyValues;
   const others = [everyKey(), ...extraKeys.map(exactly)].map(
-    async (keys) => (await unless("PERMISSION_DENIED", read(keys))) ?? [],
+    async (keys) => (await ignoreErrorCode("PERMISSION_DENIED", read(keys))) ?? [],
   );
   return (await Promise.all([...others, read(range)])).flat();
 }

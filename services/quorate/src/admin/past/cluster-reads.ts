@@ -38,7 +38,7 @@ export async function isReadable(
   selection: KeySelection,
   client: Client,
 ): Promise<boolean> {
-  return (await unless("OUT_OF_RANGE", currentHeader(selection, client, revision))) !== undefined;
+  return (await ignoreErrorCode("OUT_OF_RANGE", currentHeader(selection, client, revision))) !== undefined;
 }
 
 /** Returns a key as it was at a revision; `undefined` if it didn't exist, or that revision is compacted. */
@@ -48,11 +48,11 @@ export function versionAt(
   client: Pick<QuorateClient, "get">,
 ): Promise<KeyValue | undefined> {
   const read = withRetries((options) => client.get(key, { ...options, revision }));
-  return unless("OUT_OF_RANGE", read);
+  return ignoreErrorCode("OUT_OF_RANGE", read);
 }
 
 /** Awaits a read, and returns `undefined` if it fails with this error code. */
-export async function unless<T>(code: QuorateError["code"], read: Promise<T>): Promise<T | undefined> {
+export async function ignoreErrorCode<T>(code: QuorateError["code"], read: Promise<T>): Promise<T | undefined> {
   try {
     return await read;
   } catch (error) {

@@ -8,7 +8,7 @@ import { timeText } from "../../terminal/time-text";
 import type { BackupChoice } from "../restore/restore-flags";
 import type { Moment } from "./as-of";
 import { backupPages, type KeyPage } from "./backup-pages";
-import { currentHeader, isReadable, unless, type KeySelection } from "./cluster-reads";
+import { currentHeader, isReadable, ignoreErrorCode, type KeySelection } from "./cluster-reads";
 
 /** The selected keys as they were at some earlier point, from the history, the backups or a snapshot. */
 export interface PastKeys {
@@ -127,7 +127,7 @@ export async function findRevisionInHistory(
     if (moment.revision <= newest) return moment;
     throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${newest}.`);
   }
-  const { before, after, isTimed } = await bisect(newest, ({ latest }) => latest > moment.time, client);
+  const { before, after, isBeforeTimed: isTimed } = await bisect(newest, ({ latest }) => latest > moment.time, client);
   if (!isTimed) return undefined;
   const until = after > newest ? moment.time : ((await fetchRevisionTime(after, client))?.earliest ?? moment.time);
   return moment.time - until > BACKUP_TIME_PRECISION_MS ? { revision: before, knownUntil: until } : { revision: before };
@@ -141,7 +141,7 @@ export async function latestRevisionAt(
 ): Promise<number | undefined> {
   const { revision: newest } = await currentHeader(selection, client);
   for (let attempt = 1; ; attempt += 1) {
-    const { before, after, isTimed, isSure } = await bisect(
+    const { before, after, isBeforeTimed: isTimed, isAfterTimed: isSure } = await bisect(
       newest,
       ({ earliest }) => earliest > time,
       client,
@@ -158,9 +158,9 @@ interface Boundary {
   readonly before: number;
   readonly after: number;
   /** Whether the cluster knows the time of `before`. */
-  readonly isTimed: boolean;
+  readonly isBeforeTimed: boolean;
   /** Whether the cluster knows the time of `after`. */
-  readonly isSure: boolean;
+  readonly isAfterTimed: boolean;
 }
 
 /** Finds the first revision that is later than some time. The oldest revisions may have no time, and the very newest may not have one yet. */
@@ -169,13 +169,13 @@ async function bisect(
   isLater: (period: RevisionTime) => boolean,
   client: Client,
 ): Promise<Boundary> {
-  let boundary = { before: 0, after: newest + 1, isTimed: false, isSure: false };
+  let boundary = { before: 0, after: newest + 1, isBeforeTimed: false, isAfterTimed: false };
   while (boundary.after - boundary.before > 1) {
     const middle = Math.floor((boundary.before + boundary.after) / 2);
     const period = await fetchRevisionTime(middle, client);
     const hasTime = period !== undefined;
-    if (hasTime ? isLater(period) : boundary.isTimed) boundary = { ...boundary, after: middle, isSure: hasTime };
-    else boundary = { ...boundary, before: middle, isTimed: hasTime };
+    if (hasTime ? isLater(period) : boundary.isBeforeTimed) boundary = { ...boundary, after: middle, isAfterTimed: hasTime };
+    else boundary = { ...boundary, before: middle, isBeforeTimed: hasTime };
   }
   return boundary;
 }
@@ -190,7 +190,7 @@ export async function fetchRevisionTimes(
   client: Pick<Client, "inspection">,
 ): Promise<ReadonlyMap<number, RevisionTime> | undefined> {
   const read = withRetries((options) => client.inspection.revisionTimes(revisions, options));
-  return await unless("UNIMPLEMENTED", read);
+  return await ignoreErrorCode("UNIMPLEMENTED", read);
 }
 
 async function* historyPages(

@@ -1,5 +1,5 @@
 import { KeyValue } from "@quorate/client";
-import { objectionTo, type OriginEvidence } from "./snapshot-origin";
+import { snapshotRejectionReason, type OriginEvidence } from "./snapshot-origin";
 
 function version(value: string, modRevision = 5): KeyValue {
   return new KeyValue({
@@ -28,7 +28,7 @@ it.each<[string, Partial<OriginEvidence>]>([
   ],
   ["an equal key and a shared member", { sharesMember: true }],
 ])("a snapshot is the cluster's past with %s", (_, facts) => {
-  expect(objectionTo({ ...STRANGERS, ...facts })).toBeUndefined();
+  expect(snapshotRejectionReason({ ...STRANGERS, ...facts })).toBeUndefined();
 });
 
 it.each<[string, Partial<OriginEvidence>, string]>([
@@ -61,5 +61,5 @@ it.each<[string, Partial<OriginEvidence>, string]>([
   ["equal keys alone", {}, "share no member"],
   ["a shared member alone", { sample: [], sharesMember: true }, "share no unchanged key"],
 ])("a snapshot is refused with %s", (_, facts, text) => {
-  expect(objectionTo({ ...STRANGERS, ...facts })).toContain(text);
+  expect(snapshotRejectionReason({ ...STRANGERS, ...facts })).toContain(text);
 });

@@ -11,7 +11,7 @@ import { decodeValue, decodeObject, REGISTRY_PREFIX, textAt } from "@quorate/kub
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
 import { isSameVersion, liveSample } from "./backup-pages";
-import { currentHeader, isReadable, unless, type KeySelection } from "./cluster-reads";
+import { currentHeader, isReadable, ignoreErrorCode, type KeySelection } from "./cluster-reads";
 import type { Snapshot } from "./snapshot";
 
 export interface OriginEvidence {
@@ -31,7 +31,7 @@ type Client = Pick<QuorateClient, "get" | "range" | "pages" | "members">;
 const NEWEST_KEYS = 50;
 
 /** Returns why the snapshot must not be used, or `undefined` if it is from the cluster's past. */
-export function objectionTo(evidence: OriginEvidence): string | undefined {
+export function snapshotRejectionReason(evidence: OriginEvidence): string | undefined {
   const { snapshotRevision, liveRevision, snapshotUid, liveUid, sample } = evidence;
   const hasUids = snapshotUid !== undefined && liveUid !== undefined;
   if (hasUids && snapshotUid !== liveUid)
@@ -75,7 +75,7 @@ export async function requireOwnSnapshot(
   const newestIn = (range: KeyRange): Promise<Uint8Array[]> =>
     newestKeys(snapshot.revision, revision, range, client);
   const newest =
-    (await unless("PERMISSION_DENIED", newestIn(everyKey()))) ?? (await newestIn(selection.range));
+    (await ignoreErrorCode("PERMISSION_DENIED", newestIn(everyKey()))) ?? (await newestIn(selection.range));
   const live = await liveSample(selection.range, client, revision, [systemKey, ...newest]);
   const sampledKeys = new Set(live.map(({ key }) => binaryString(key)));
   const has = (key: Uint8Array): boolean => sampledKeys.has(binaryString(key));
@@ -85,7 +85,7 @@ export async function requireOwnSnapshot(
     return system && textAt(decodeObject(system.value), "metadata", "uid");
   };
   const members = await withRetries((options) => client.members(options));
-  const rejectionReason = objectionTo({
+  const rejectionReason = snapshotRejectionReason({
     snapshotRevision: snapshot.revision,
     liveRevision,
     snapshotUid: kubeSystemUid(saved),

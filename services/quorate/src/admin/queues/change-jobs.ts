@@ -15,10 +15,10 @@ import { queueNamed, warnIfMissing } from "./named-queue";
 interface JobsChange {
   /** The name of the count in the JSON output. It is also the label of the progress line. */
   readonly field: string;
-  readonly sentence: (count: number) => string;
+  readonly formatSummary: (count: number) => string;
   /** The states in which a job can be changed. */
   readonly states: string;
-  readonly one: (queue: Queue, id: string, options: { readonly timeoutMs: number }) => Promise<boolean>;
+  readonly changeJob: (queue: Queue, id: string, options: { readonly timeoutMs: number }) => Promise<boolean>;
   /** The operation to apply to all dead jobs. Set only with `--all`. */
   readonly allDead?: "retry" | "deleteDead";
 }
@@ -31,9 +31,9 @@ export function cancelCommand(): Command {
     .action((name: string, ids: string[], flags: OutputFlags) =>
       changeJobs(name, ids, flags, {
         field: "cancelled",
-        sentence: (count) => `${count} ${count === 1 ? "job was" : "jobs were"} cancelled`,
+        formatSummary: (count) => `${count} ${count === 1 ? "job was" : "jobs were"} cancelled`,
         states: "waiting, delayed or dead",
-        one: (queue, id, options) => queue.cancel(id, options),
+        changeJob: (queue, id, options) => queue.cancel(id, options),
       }),
     );
 }
@@ -50,9 +50,9 @@ export function rescheduleCommand(): Command {
         throw usageError(`--delay "${flags.delay}" is not a time such as 90s, 2h30m or 0.`);
       return changeJobs(name, ids, flags, {
         field: "rescheduled",
-        sentence: (count) => `${count} ${count === 1 ? "job was" : "jobs were"} rescheduled`,
+        formatSummary: (count) => `${count} ${count === 1 ? "job was" : "jobs were"} rescheduled`,
         states: "waiting or delayed",
-        one: (queue, id, options) => queue.reschedule(id, { ...options, delayMs }),
+        changeJob: (queue, id, options) => queue.reschedule(id, { ...options, delayMs }),
       });
     });
 }
@@ -60,21 +60,21 @@ export function rescheduleCommand(): Command {
 export function retryCommand(): Command {
   return deadJobsCommand("retry", "retry", {
     field: "retried",
-    sentence: (count) => (count === 1 ? "1 job waits again" : `${count} jobs wait again`),
+    formatSummary: (count) => (count === 1 ? "1 job waits again" : `${count} jobs wait again`),
   }).description("put dead jobs back into the queue, and reset their count of attempts");
 }
 
 export function deleteDeadCommand(): Command {
   return deadJobsCommand("delete-dead", "deleteDead", {
     field: "deleted",
-    sentence: (count) => `${count} dead ${count === 1 ? "job was" : "jobs were"} deleted`,
+    formatSummary: (count) => `${count} dead ${count === 1 ? "job was" : "jobs were"} deleted`,
   }).description("delete dead jobs for good");
 }
 
 function deadJobsCommand(
   verb: string,
   call: "retry" | "deleteDead",
-  texts: Pick<JobsChange, "field" | "sentence">,
+  texts: Pick<JobsChange, "field" | "formatSummary">,
 ): Command {
   return clusterCommand(verb)
     .argument("<queue>")
@@ -85,7 +85,7 @@ function deadJobsCommand(
       return changeJobs(name, ids, flags, {
         ...texts,
         states: "dead",
-        one: (queue, id, options) => queue[call](id, options),
+        changeJob: (queue, id, options) => queue[call](id, options),
         ...(flags.all === true && { allDead: call }),
       });
     });
@@ -95,7 +95,7 @@ function changeJobs(
   name: string,
   ids: readonly string[],
   flags: OutputFlags,
-  { field, sentence: formatSummary, states, one: changeJob, allDead }: JobsChange,
+  { field, formatSummary, states, changeJob, allDead }: JobsChange,
 ): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
   const timeoutMs = parseRequestTimeoutMs(flags);
@@ -108,7 +108,7 @@ function changeJobs(
     let count = 0;
     const onChanged = (jobs: number): void => {
       count += jobs;
-      progress.reach(field, count, allDead === undefined ? ids.length : counts.dead);
+      progress.set(field, count, allDead === undefined ? ids.length : counts.dead);
     };
     const exitCode = await interruptible(async (signal) => {
       try {

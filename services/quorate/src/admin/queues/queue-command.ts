@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import { prefix, type QuorateClient } from "@quorate/client";
-import { PAUSE_LIMIT_TEXT } from "@quorate/queue";
+import { PAUSE_CAVEAT_TEXT } from "@quorate/queue";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { parseRequestTimeoutMs } from "../../connection/cluster-resolver";
@@ -49,7 +49,7 @@ function pauseCommand(verb: "pause" | "resume"): Command {
         const texts = {
           pause: [
             `The queue ${name} ${changed ? "is paused" : "was paused already"}. Jobs that are still running: ${running}.`,
-            PAUSE_LIMIT_TEXT,
+            PAUSE_CAVEAT_TEXT,
           ],
           resume: [`The queue ${name} ${changed ? "is resumed" : "was not paused"}.`],
         };

@@ -1,6 +1,6 @@
 // `quorate queue jobs`, `show` and `dead`.
 import type { DeadJob, FoundJob, JobState, QuorateClient } from "@quorate/client";
-import { shortened } from "@quorate/inspection";
+import { truncateText } from "@quorate/inspection";
 import { cursorProblem, JOB_STATES, PAGE_JOBS_MAX } from "@quorate/queue";
 import { Option, type Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
@@ -82,9 +82,9 @@ function jobTable(state: JobState, jobs: readonly FoundJob[]): Uint8Array {
     ATTEMPTS: (job) => job.attempts,
     ...(state === "dead" && {
       "GIVEN UP": (job: FoundJob) => job.time?.toISOString(),
-      REASON: (job: FoundJob) => shortened(job.reason ?? ""),
+      REASON: (job: FoundJob) => truncateText(job.reason ?? ""),
     }),
-    PAYLOAD: (job) => shortened(job.text),
+    PAYLOAD: (job) => truncateText(job.text),
   };
   const rows = jobs.map((job) => Object.values(columns).map((cellOf) => `${cellOf(job) ?? ""}`));
   return table(Object.keys(columns), rows);
@@ -161,5 +161,5 @@ function deadJobFields(
   const common = { id, time: time?.toISOString(), attempts };
   return isJson
     ? { ...common, reason, stack, value: Buffer.from(value).toString("base64") }
-    : { ...common, reason: shortened(reason ?? ""), payload: shortened(text) };
+    : { ...common, reason: truncateText(reason ?? ""), payload: truncateText(text) };
 }

@@ -6,7 +6,7 @@ import { printCall } from "../../connection/printed-call";
 import { renderCounts } from "../../output/output-format";
 import { usageError } from "../../terminal/command-error";
 import { argToBytes } from "../../terminal/word-bytes";
-import { explainLack } from "../inspect/inspection-flags";
+import { explainIfEtcd } from "../inspect/inspection-flags";
 import { LIMIT_FLAGS, parseLimits, ownerAndLogin, type LimitFlags } from "./quota-flags";
 import { renderQuotas } from "./quota-output";
 
@@ -19,7 +19,7 @@ export function quotaCommand(): Command {
     const limits = parseLimits(owner, flags);
     return printCall(
       flags,
-      async ({ quotas }) => [await quotas.set(owner, limits).catch(explainLack)],
+      async ({ quotas }) => [await quotas.set(owner, limits).catch(explainIfEtcd)],
       renderQuotas,
     );
   }).description("set the quota of a prefix or a user, in place of all limits that it had");
@@ -32,13 +32,13 @@ export function quotaCommand(): Command {
     "\nSizes: KB, MB, GB and TB are powers of 1000. KiB, MiB, GiB and TiB are powers of 1024.",
   );
   const list = ownerCommand("list", (owner, flags) =>
-    printCall(flags, ({ quotas }) => quotas.list(owner).catch(explainLack), renderQuotas),
+    printCall(flags, ({ quotas }) => quotas.list(owner).catch(explainIfEtcd), renderQuotas),
   ).description("show quotas and their use: all, those within a prefix, or that of a user");
   const remove = ownerCommand("remove", (optionalOwner, flags) => {
     const owner = requireOwner(optionalOwner);
     return printCall(
       flags,
-      ({ quotas }) => quotas.remove(owner).catch(explainLack),
+      ({ quotas }) => quotas.remove(owner).catch(explainIfEtcd),
       (_, format) => renderCounts("Quota removed", { removed: 1 }, format),
     );
   }).description("remove the quota of a prefix or a user");

@@ -13,19 +13,19 @@ import {
   type NewClusterPlan,
 } from "@quorate/lifecycle";
 import { recoveryConfirmedAt } from "@quorate/lineage";
-import { stage, stageFrom, writeRestoreIntent, type RestoreRecoveryIntent } from "@quorate/member";
+import { stageRecovery, stageRecoveryFrom, writeRestoreIntent, type RestoreRecoveryIntent } from "@quorate/member";
 import {
   dataDirectoryHandle,
   randomClusterId,
-  freeFormerName,
+  nextFormerName,
   writeInPlaceIntent,
   type DataDirectoryHandle,
 } from "@quorate/member-folder";
 import type { OpenRestorePoint } from "../restore/restore-point";
 import { RowProgress } from "../restore/row-progress";
-import { finishRecovery, unchanged, type Expected } from "./finish-recovery";
+import { finishRecovery, failRecovery, type ExpectedOutcome } from "./finish-recovery";
 import { recordFormerVoters } from "./former-voters";
-import { NEXT_STEPS, say } from "./plan-lines";
+import { NEXT_STEPS, printLines } from "./plan-lines";
 import { logLockHolder } from "./survey";
 import { deleteWitnessObjects } from "./witness-lines";
 
@@ -34,7 +34,7 @@ export async function keepSide(plan: KeepPlan): Promise<void> {
   const dataDir = dataDirectoryHandle(plan.directory.path);
   const wasRunning = logLockHolder(dataDir.directory) !== undefined;
   await finishRecovery(dataDir, storeInPlaceIntent(dataDir, createKeepIntent(plan, Date.now())), wasRunning);
-  say("Kept: the members of the other side join this one once they reach this member.");
+  printLines("Kept: the members of the other side join this one once they reach this member.");
 }
 
 /**
@@ -56,17 +56,17 @@ export async function makeNewCluster(
     ? await storeRestoreIntent(plan, restoreIntent, backup)
     : storeInPlaceIntent(dataDir, createInPlaceIntent(plan, clusterId, Date.now()));
   // The witness is deleted before the wait, which an operator may interrupt. The next run would find only the recovery intent, and not the witness.
-  say(...(await deleteWitnessObjects(plan.survey, plan.clone !== undefined)));
+  printLines(...(await deleteWitnessObjects(plan.survey, plan.clone !== undefined)));
   await finishRecovery(dataDir, expected, wasRunning);
   const quarantinePath = restoreIntent && join(dataDir.directory, restoreIntent.aside);
   const formerDataHint = quarantinePath !== undefined && existsSync(quarantinePath) ? ` Its former data are in ${quarantinePath}.` : "";
-  say(
+  printLines(
     `Recovered: ${plan.member.name} is the cluster now, at revision ${plan.revision}.${formerDataHint}`,
     NEXT_STEPS,
   );
 }
 
-function storeInPlaceIntent({ nodeDir }: DataDirectoryHandle, intent: RecoveryIntent): Expected {
+function storeInPlaceIntent({ nodeDir }: DataDirectoryHandle, intent: RecoveryIntent): ExpectedOutcome {
   writeInPlaceIntent(nodeDir, intent);
   return { clusterId: intent.lineage.clusterId, intentTime: recoveryConfirmedAt(intent.lineage) };
 }
@@ -87,7 +87,7 @@ function buildRestoreIntent(
     clusterId: hexId(clusterId),
     revision,
     ...recoveredMemberUrls(plan),
-    aside: freeFormerName(directory.path),
+    aside: nextFormerName(directory.path),
     isStaged: false,
     formerIds: [...new Set(formerIds)],
     marked: replaced.flatMap((lineage) =>
@@ -100,12 +100,12 @@ async function storeRestoreIntent(
   { directory: { path }, chosen }: NewClusterPlan,
   intent: RestoreRecoveryIntent,
   backup: OpenRestorePoint | undefined,
-): Promise<Expected> {
+): Promise<ExpectedOutcome> {
   if (backup !== undefined) {
     using rows = new RowProgress(backup.point);
     const source = { ...chosen.lineage, fork: { ...chosen.last, revision: chosen.revision } };
-    await stage(path, intent, { ...backup.state, progress: rows.progress }, source).catch(unchanged);
+    await stageRecovery(path, intent, { ...backup.state, progress: rows.progress }, source).catch(failRecovery);
   } else if (chosen.quarantined === undefined) writeRestoreIntent(path, intent);
-  else await stageFrom(chosen.quarantined.directory, path, intent, chosen.lineage).catch(unchanged);
+  else await stageRecoveryFrom(chosen.quarantined.directory, path, intent, chosen.lineage).catch(failRecovery);
   return { clusterId: parseHexId(intent.clusterId), intentTime: 0 };
 }

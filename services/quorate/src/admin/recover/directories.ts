@@ -10,7 +10,7 @@ import { readSources } from "@quorate/raft-node";
 import { readableMember } from "../../connection/installation";
 import { becomeServiceUser } from "../../connection/service-user";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { hasUnfinished } from "./finish-recovery";
+import { hasPendingRecovery } from "./finish-recovery";
 import { logLockHolder } from "./survey";
 
 export function readDirectory(path: string): RecoveryDirectory {
@@ -21,7 +21,7 @@ export function readDirectory(path: string): RecoveryDirectory {
     ids: readAnchor(dataDir.nodeDir),
     isSeparateNode: dataDir.isSeparateNode,
     isRunning: logLockHolder(path) !== undefined,
-    hasUnfinishedRecovery: hasUnfinished(dataDir),
+    hasUnfinishedRecovery: hasPendingRecovery(dataDir),
     hasEtcdData: existsSync(join(path, "member", "snap")),
   };
 }

@@ -6,13 +6,13 @@ import {
   listedIdOf,
   NoSuchBackupError,
   PointUnavailableError,
-  readEnd,
+  readLastOfChain,
   toRememberedBackups,
   type History,
   type Manifest,
 } from "@quorate/backup";
 import { hideQuotedCredentials, messageOf, parseHexId, pushAll } from "@quorate/base";
-import { BACKUP, withName, type SurveyResponse } from "@quorate/lifecycle";
+import { BACKUP, withDisplayName, type SurveyResponse } from "@quorate/lifecycle";
 import type { ClusterIdentity } from "@quorate/lineage";
 import { readAnchor, dataDirectoryHandle } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
@@ -86,7 +86,7 @@ function unreadableTargetGap({ target, revision }: KnownTarget, error: unknown):
   const need =
     `The backups in ${shownTarget}${reachText} can't be read, and may have more. ` +
     "Make that target readable, give another one with --from, or give their key with --encryption-key-file.";
-  return { gap: { name: BACKUP, why, need } };
+  return { gap: { name: BACKUP, why, howToRead: need } };
 }
 
 /** Returns the newest backup in a target. That may be from a clone of the cluster that uses the same store, so the newest backup of the data directories' own cluster is returned too. */
@@ -115,18 +115,18 @@ async function findBackupsInTarget(
   const gaps: FoundBackup[] = [];
   const newest = await openBackup(BACKUP, choice, stack, localCluster).catch((error: unknown) => {
     const refusal = error instanceof CommandError ? error.cause : undefined;
-    const fallback = refusal instanceof PointUnavailableError ? refusal.offers.at(-1) : undefined;
+    const fallback = refusal instanceof PointUnavailableError ? refusal.alternatives.at(-1) : undefined;
     if (fallback === undefined || backup !== undefined) throw error;
     const { message: why, doubt } = refusal as PointUnavailableError;
     const need =
       `${why}. Give complete backups with --from, or their key with --encryption-key-file. ` +
       `To take revision ${fallback.point.revision} of these, run \`${withPointFlags(fallback)}\`.`;
-    gaps.push({ gap: { name: `newer-${BACKUP}`, why, need, reach: doubt?.reach } });
+    gaps.push({ gap: { name: `newer-${BACKUP}`, why, howToRead: need, highestRevision: doubt?.highestRevision } });
     return openBackup(BACKUP, { ...choice, backup: fallback.point.id }, stack);
   });
   const ownHistory = localCluster && historyOfCluster(newest.point.histories, localCluster);
   if ((backup ?? history) !== undefined || ownHistory === newest.point.history) return [newest, ...gaps];
-  const ownBackup = [...chainLinksById(ownHistory?.made ?? []).values()].at(-1)?.backup;
+  const ownBackup = [...chainLinksById(ownHistory?.ownBackups ?? []).values()].at(-1)?.backup;
   if (ownBackup === undefined) return [newest, ...gaps];
   const name = `older-${BACKUP}`;
   const older = await openBackup(name, { ...choice, backup: ownBackup.id }, stack).catch((error: unknown) => ({
@@ -150,7 +150,7 @@ function chooseHistory(
 ): History<Manifest> | undefined {
   const newest = histories.at(-1);
   const ownHistory = cluster && historyOfCluster(histories, cluster);
-  if (cluster === undefined || newest?.rivals.length === 0) return cluster && newest;
+  if (cluster === undefined || newest?.concurrentHistories.length === 0) return cluster && newest;
   return ownHistory?.isReplaced === true ? histories.findLast(({ predecessors }) => predecessors.has(ownHistory)) : ownHistory;
 }
 
@@ -167,10 +167,10 @@ async function openBackup(
   const term =
     index === manifest.appliedIndex
       ? manifest.appliedTerm
-      : await readBackupTerm(readEnd(point.repository, point.point));
-  const row = await readBackupMembership(readEnd(point.repository, point.point));
+      : await readBackupTerm(readLastOfChain(point.repository, point.point));
+  const row = await readBackupMembership(readLastOfChain(point.repository, point.point));
   const members = row?.members.map((member) =>
-    withName({ ...member, id: parseHexId(member.id), role: roleIn(row, member.id) }),
+    withDisplayName({ ...member, id: parseHexId(member.id), role: roleIn(row, member.id) }),
   );
   const copy = {
     name,

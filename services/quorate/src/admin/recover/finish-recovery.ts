@@ -13,12 +13,12 @@ const RESTART_TIMEOUT_MS = 10_000;
 const POLL_MS = 200;
 
 /** What a recovery intent must result in: the cluster's id and, for an in-place recovery, the time at which the intent was made. */
-export interface Expected {
+export interface ExpectedOutcome {
   readonly clusterId: bigint;
   readonly intentTime: number;
 }
 
-export function hasUnfinished({ directory, nodeDir }: DataDirectoryHandle): boolean {
+export function hasPendingRecovery({ directory, nodeDir }: DataDirectoryHandle): boolean {
   return readRestoreIntent(directory) !== undefined || readInPlaceIntent(nodeDir) !== undefined;
 }
 
@@ -31,12 +31,12 @@ export async function finishRecovery(
   const { directory, nodeDir } = dataDir;
   let obstacle = "Its log says why";
   let downMs = wasRunning ? 0 : Infinity;
-  for (let waitedMs = 0; hasUnfinished(dataDir); await pause(POLL_MS)) {
+  for (let waitedMs = 0; hasPendingRecovery(dataDir); await pause(POLL_MS)) {
     downMs = logLockHolder(directory) === undefined ? downMs + POLL_MS : 0;
     let outcome;
-    if (readRestoreIntent(directory)) outcome = await applyRestoreIntent(directory).catch(unchanged);
+    if (readRestoreIntent(directory)) outcome = await applyRestoreIntent(directory).catch(failRecovery);
     else if (downMs < RESTART_TIMEOUT_MS) outcome = "locked" as const;
-    else outcome = await recoverInPlace(dataDir).catch(unchanged);
+    else outcome = await recoverInPlace(dataDir).catch(failRecovery);
     if (typeof outcome === "object" && outcome.obstacle !== undefined)
       obstacle = `The reason: ${OBSTACLE_TEXTS[outcome.obstacle]}. Run the command again`;
     if (outcome === "running" || outcome === "locked") waitedMs += POLL_MS;
@@ -58,7 +58,7 @@ export async function finishRecovery(
     await pause(POLL_MS);
 }
 
-function readExpectedOutcome({ directory, nodeDir }: DataDirectoryHandle): Expected {
+function readExpectedOutcome({ directory, nodeDir }: DataDirectoryHandle): ExpectedOutcome {
   const lineage = readInPlaceIntent(nodeDir)?.lineage;
   return lineage === undefined
     ? { clusterId: parseHexId(readRestoreIntent(directory)?.clusterId ?? "0"), intentTime: 0 }
@@ -66,7 +66,7 @@ function readExpectedOutcome({ directory, nodeDir }: DataDirectoryHandle): Expec
 }
 
 /** Rethrows an error of a recovery step, with the assurance that no data were deleted. */
-export function unchanged(error: unknown): never {
+export function failRecovery(error: unknown): never {
   throw new CommandError(
     `Cannot recover: ${messageOf(error)}. No data were deleted. The command may be repeated.`,
     1,

@@ -15,7 +15,7 @@ export function recordFormerVoters(dataDir: DataDirectoryHandle, clusterId: bigi
  *
  * @returns The text to print.
  */
-export function expectVoters(dataDirs: readonly DataDirectoryHandle[], voters: number, isDryRun: boolean): string {
+export function setExpectedVoters(dataDirs: readonly DataDirectoryHandle[], voters: number, isDryRun: boolean): string {
   const dataDir = dataDirs.find((candidate) => expectedVoterCount(candidate) !== undefined);
   if (dataDir === undefined)
     throw new CommandError(

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { applyRestoreIntent, readRestoreIntent, stage, writeRestoreIntent, type RestoreRecoveryIntent } from "@quorate/member";
+import { applyRestoreIntent, readRestoreIntent, stageRecovery, writeRestoreIntent, type RestoreRecoveryIntent } from "@quorate/member";
 import { readMember } from "@quorate/member-folder";
 import { openMemberCopy } from "@quorate/raft-node";
 import { openRestorePoint } from "../restore/restore-point";
@@ -24,7 +24,7 @@ describe("an interrupted recovery", () => {
     await using point = await openRestorePoint({
       from: join(__dirname, "../restore/testdata/format-1/plain"),
     });
-    await stage(dir, ORDER, point.state, { clusterId: 9n, fork: { term: 1, index: 1, revision: 1 } });
+    await stageRecovery(dir, ORDER, point.state, { clusterId: 9n, fork: { term: 1, index: 1, revision: 1 } });
     await applyRestoreIntent(dir);
   });
 

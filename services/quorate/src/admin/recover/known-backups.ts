@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { messageOf } from "@quorate/base";
-import { BACKUP, type Gap } from "@quorate/lifecycle";
+import { BACKUP, type SurveyGap } from "@quorate/lifecycle";
 import { memberLogin } from "@quorate/member";
 import { readSources, type KnownBackups } from "@quorate/raft-node";
 import { readableMember, type BackupAccess } from "../../connection/installation";
@@ -14,14 +14,14 @@ export type KnownTarget = BackupAccess & Partial<Pick<KnownBackups, "agent" | "c
 /** Returns every known backup target: those that the members in these directories have recorded, that of their agent, and that in this machine's settings. */
 export async function knownTargets(
   directories: readonly string[],
-): Promise<{ readonly targets: readonly KnownTarget[]; readonly gaps: readonly Gap[] }> {
-  const gaps: Gap[] = [];
+): Promise<{ readonly targets: readonly KnownTarget[]; readonly gaps: readonly SurveyGap[] }> {
+  const gaps: SurveyGap[] = [];
   const remembered = directories.flatMap((directory) => {
     try {
       return readSources(directory).backups;
     } catch (error) {
       const why = `the note of where they are can't be read in ${directory}: ${messageOf(error)}`;
-      gaps.push({ name: BACKUP, why, need: "Say with --from where the backups are." });
+      gaps.push({ name: BACKUP, why, howToRead: "Say with --from where the backups are." });
       return [];
     }
   });

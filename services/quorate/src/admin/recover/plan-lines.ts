@@ -1,13 +1,13 @@
 // The plan that `quorate recover` prints before it asks for confirmation.
 import { hexId, maxOf, printable } from "@quorate/base";
 import {
-  AFTERMATH,
+  RECOVERY_EFFECTS_TEXT,
   lossLines,
   remedyText,
-  type FoundData,
+  type SurveyedCopy,
   type KeepPlan,
   type NewClusterPlan,
-  type Plan,
+  type RecoveryPlan,
 } from "@quorate/lifecycle";
 import { KEEP_GRACE_MS, type Ancestor, type Lineage } from "@quorate/lineage";
 import { isStandby } from "@quorate/quorum";
@@ -18,7 +18,7 @@ import { witnessLines } from "./witness-lines";
 export const NEXT_STEPS =
   "Start it if it doesn't run. Then start the other members with their usual command lines, with or without their data.";
 
-export function planLines(plan: Plan): string[] {
+export function planLines(plan: RecoveryPlan): string[] {
   return plan.kind === "keep-side" ? keepLines(plan) : newClusterLines(plan);
 }
 
@@ -30,7 +30,7 @@ function newClusterLines(plan: NewClusterPlan): string[] {
     clone?.isOriginalAlive === true &&
       "Warning: a voter has just written to the witness. So the cluster of these data lives.",
     `The ${chosen.backupCreatedAt === undefined ? "copy of " : ""}${chosen.name} becomes the cluster, with ${member.name} in ${directory.path} as its only ${isInPlace && hasStandbys ? "voter" : "member"}.`,
-    `It goes on at revision ${plan.revision}. ${AFTERMATH}`,
+    `It goes on at revision ${plan.revision}. ${RECOVERY_EFFECTS_TEXT}`,
     `The other members ${isInPlace ? "join it, and quarantine their data if it lacks any of their writes" : "quarantine their data and join it"}. ` +
       `Nothing is deleted${deletesWitness ? " but the object of the witness" : ""}.`,
     otherSide !== undefined &&
@@ -67,7 +67,7 @@ function otherSideLossText({ clusterId }: Ancestor, revisions: string): string {
 }
 
 /** Names the revisions that only the other side has: those after the fork if it is the older cluster, and else all since its recovery. */
-function revisionsOfOtherSide(otherSide: Ancestor, ownLineage: Lineage, copies: readonly FoundData[] = []): string {
+function revisionsOfOtherSide(otherSide: Ancestor, ownLineage: Lineage, copies: readonly SurveyedCopy[] = []): string {
   const isOtherSide = ({ clusterId }: Pick<Ancestor, "clusterId">): boolean =>
     clusterId === otherSide.clusterId;
   const otherSideCopies = copies.filter(({ lineage }) => isOtherSide(lineage));
@@ -82,6 +82,6 @@ function revisionsOfOtherSide(otherSide: Ancestor, ownLineage: Lineage, copies: 
   return `${after === undefined ? "since the two parted" : `after revision ${after}`}${last}`;
 }
 
-export function say(...lines: readonly string[]): void {
+export function printLines(...lines: readonly string[]): void {
   process.stdout.write(textLines(lines.map(printable)));
 }

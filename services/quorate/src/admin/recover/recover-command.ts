@@ -5,7 +5,7 @@ import {
   planRecovery,
   type RecoveryResponses,
   type RecoveryInput,
-  type RecoveryQuestion,
+  type RecoveryQuery,
   type RecoveryStep,
   type Survey,
 } from "@quorate/lifecycle";
@@ -20,11 +20,11 @@ import { keepSide, makeNewCluster } from "./carry-out-plan";
 import { becomeOwnerOfAll, resolveDataDirectories, readDirectory, witnessFilesOf } from "./directories";
 import { findBackups, type BackupFlags, type FoundBackup } from "./find-backups";
 import { finishRecovery } from "./finish-recovery";
-import { expectVoters } from "./former-voters";
-import { NEXT_STEPS, planLines, say } from "./plan-lines";
+import { setExpectedVoters } from "./former-voters";
+import { NEXT_STEPS, planLines, printLines } from "./plan-lines";
 import { refusalError } from "./refusal-error";
 import { survey, surveyLines } from "./survey";
-import { awaitNextNote, readWitness, WATCH_MS } from "./witness-reading";
+import { awaitNextNote, readWitness, WITNESS_WATCH_MS } from "./witness-reading";
 
 interface RecoverFlags extends Omit<ConnectionFlags, "dataDir">, BackupFlags {
   readonly dataDir?: readonly string[];
@@ -105,8 +105,8 @@ async function recover(flags: RecoverFlags): Promise<void> {
   const directories = resolveDataDirectories(flags.dataDir);
   await becomeOwnerOfAll(directories, flags);
   if (flags.voters !== undefined)
-    return say(
-      expectVoters(directories.map(dataDirectoryHandle), countOf("--voters", flags.voters), flags.dryRun === true),
+    return printLines(
+      setExpectedVoters(directories.map(dataDirectoryHandle), countOf("--voters", flags.voters), flags.dryRun === true),
     );
   await using stack = new AsyncDisposableStack();
   await new RecoveryRunner(directories, flags, stack).run();
@@ -136,7 +136,7 @@ class RecoveryRunner {
           : countOf("--bump-revision", flags.bumpRevision, RESTORED_REVISION_MAX),
     };
     const revisionAfter = (newest: number): number => revisionAfterFailover(newest, Date.now());
-    let gathered: Pick<RecoveryInput, "responses" | "confirmed"> = { responses: {} };
+    let gathered: Pick<RecoveryInput, "responses" | "confirmedPlan"> = { responses: {} };
     for (;;) {
       const step: RecoveryStep = planRecovery({
         ...gathered,
@@ -146,21 +146,21 @@ class RecoveryRunner {
       });
       this.#show(step);
       if (step.kind === "ask")
-        gathered = { ...gathered, responses: { ...gathered.responses, ...(await this.#gather(step.question)) } };
+        gathered = { ...gathered, responses: { ...gathered.responses, ...(await this.#gather(step.query)) } };
       else if (step.kind === "confirm") {
         if (flags.yes !== true) await confirm(PROMPTS[step.plan.kind]);
-        gathered = { responses: {}, confirmed: step.plan };
+        gathered = { responses: {}, confirmedPlan: step.plan };
       } else return await this.#runFinalStep(step);
     }
   }
 
   #show({ survey, plan }: RecoveryStep): void {
-    if (survey !== undefined && !this.#alreadyPrinted.has(survey)) say(...surveyLines(survey));
-    if (plan !== undefined && !this.#alreadyPrinted.has(plan)) say(...planLines(plan));
+    if (survey !== undefined && !this.#alreadyPrinted.has(survey)) printLines(...surveyLines(survey));
+    if (plan !== undefined && !this.#alreadyPrinted.has(plan)) printLines(...planLines(plan));
     for (const printed of [survey, plan]) if (printed !== undefined) this.#alreadyPrinted.add(printed);
   }
 
-  async #gather(question: RecoveryQuestion): Promise<RecoveryResponses> {
+  async #gather(question: RecoveryQuery): Promise<RecoveryResponses> {
     switch (question.about) {
       case "survey":
         return { survey: await this.#survey() };
@@ -172,7 +172,7 @@ class RecoveryRunner {
         this.#hasWitnessFiles = true;
         return { witness: await readWitness(question.survey) };
       case "laterWitness":
-        say(`Watching the witness for ${WATCH_MS / 1000} s, to make sure that the other voters don't run.`);
+        printLines(`Watching the witness for ${WITNESS_WATCH_MS / 1000} s, to make sure that the other voters don't run.`);
         return { laterWitness: await awaitNextNote(question.before, question.survey) };
     }
   }
@@ -190,7 +190,7 @@ class RecoveryRunner {
       case "finish":
         return await finishEarlierRecovery(step.directory.path, this.flags.dryRun === true);
       case "end-dry-run":
-        return say("This was a dry run. Nothing was changed.");
+        return printLines("This was a dry run. Nothing was changed.");
       case "order": {
         const { plan } = step;
         if (plan.kind === "keep-side") return await keepSide(plan);
@@ -204,9 +204,9 @@ class RecoveryRunner {
 }
 
 async function finishEarlierRecovery(directory: string, isDryRun: boolean): Promise<void> {
-  say(`A recovery in ${directory} was confirmed, and has not finished.`);
-  if (isDryRun) return say("Without --dry-run, the command finishes it.");
-  say("It goes on now, with the copy that was chosen then.");
+  printLines(`A recovery in ${directory} was confirmed, and has not finished.`);
+  if (isDryRun) return printLines("Without --dry-run, the command finishes it.");
+  printLines("It goes on now, with the copy that was chosen then.");
   await finishRecovery(dataDirectoryHandle(directory));
-  say(`Recovered: the member in ${directory} is the cluster now.`, NEXT_STEPS);
+  printLines(`Recovered: the member in ${directory} is the cluster now.`, NEXT_STEPS);
 }

@@ -5,7 +5,7 @@ import type { MemberRecord, SurveyResponse } from "@quorate/lifecycle";
 import {
   dataDirectoryHandle,
   formerNodeDirectories,
-  hasBegun,
+  hasActiveLog,
   readRecord,
   replacedNodeDirectories,
   listQuarantined,
@@ -17,7 +17,7 @@ import { surveyFromCopy, openMemberCopy, readLastWriteTime, type StoppedMemberSu
  *
  * @throws The data are corrupt, or were written by a newer build.
  */
-export async function readStopped(
+export async function readStoppedCopy(
   nodeDir: string,
   directory: string,
   record: MemberRecord,
@@ -37,8 +37,8 @@ export async function readQuarantined(dir: string): Promise<SurveyResponse[]> {
   for (const directory of [...nodeDirs.slice(1), ...nodeDirs.filter(existsSync).flatMap(listQuarantined)]) {
     const relativePath = relative(dir, directory).replace(/\/member$/, "");
     try {
-      if (!hasBegun(directory)) continue;
-      const { copy, cluster, memberId, ...details } = await readStopped(
+      if (!hasActiveLog(directory)) continue;
+      const { copy, cluster, memberId, ...details } = await readStoppedCopy(
         directory,
         dir,
         readRecord(directory),

@@ -8,15 +8,15 @@ import {
   buildSurvey,
   membersToQuery,
   copyFieldsFromRecord,
-  type FoundData,
-  type Gap,
+  type SurveyedCopy,
+  type SurveyGap,
   type KnownMember,
   type MemberRecord,
   type Survey,
   type SurveyResponse,
 } from "@quorate/lifecycle";
 import { decodeRetiredCopy, RETIRED_COPY, lockHolder, memberLogin } from "@quorate/member";
-import { readAnchor, dataDirectoryHandle, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
+import { readAnchor, dataDirectoryHandle, hasActiveLog, LOG_DIRECTORY } from "@quorate/member-folder";
 import { parseListenUrl, socketPathOf } from "@quorate/options";
 import { surveyFromStatus, requestSurvey } from "@quorate/raft-node";
 import { StorageFormatError, StorageFullError } from "@quorate/storage";
@@ -27,7 +27,7 @@ import { withClient } from "../../connection/connection";
 import { timeText } from "../../terminal/time-text";
 import { BrokerConnection } from "../backup/broker-connection";
 import { runningCopy } from "../running-copy";
-import { readQuarantined, readStopped } from "./stopped-copies";
+import { readQuarantined, readStoppedCopy } from "./stopped-copies";
 
 const REQUEST_TIMEOUT_MS = 2000;
 /** How long a running member may take for a survey. It polls for the request between its other checks, and then waits for the members that are down. */
@@ -45,7 +45,7 @@ export async function survey(
   ignoresOthers: boolean,
 ): Promise<Survey> {
   const inUse: SurveyResponse[] = [];
-  const empty: Gap[] = [];
+  const empty: SurveyGap[] = [];
   for (const directory of directories) {
     const results = await surveyDirectory(directory, flags);
     pushAll(inUse, results);
@@ -73,7 +73,7 @@ export async function survey(
 export function surveyLines({ copies, gaps }: Survey): string[] {
   const width = maxOf([0, ...[...copies, ...gaps].map(({ name }) => name.length)]);
   const line = (name: string, text: string): string => `  ${name.padEnd(width)}  ${text}`;
-  const positionText = ({ revision, last: { term, index }, backupCreatedAt: madeAt, writtenAt, mayHaveMore }: FoundData): string =>
+  const positionText = ({ revision, last: { term, index }, backupCreatedAt: madeAt, writtenAt, mayHaveLongerLog: mayHaveMore }: SurveyedCopy): string =>
     `revision ${revision}, log entry ${index}${mayHaveMore === true ? " or later, up to" : " of"} term ${term}` +
     (madeAt === undefined ? "" : `, made at ${timeText(madeAt)}`) +
     (writtenAt === undefined ? "" : `, ${ageText(writtenAt, Date.now())}`);
@@ -88,7 +88,7 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
 async function surveyDirectory(directory: string, flags: ConnectionFlags): Promise<SurveyResponse[]> {
   const dataDir = dataDirectoryHandle(directory);
   const { nodeDir } = dataDir;
-  if (!hasBegun(nodeDir)) return [];
+  if (!hasActiveLog(nodeDir)) return [];
   const record = dataDir.read();
   const memberId = (dataDir.isSeparateNode ? readAnchor(nodeDir) : record.identity)?.memberId;
   if (memberId === undefined) return [];
@@ -123,7 +123,7 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
     ];
   }
   try {
-    const { copy, ...details } = await readStopped(nodeDir, directory, record);
+    const { copy, ...details } = await readStoppedCopy(nodeDir, directory, record);
     const stoppedCopy = {
       ...details,
       copy: { ...copy, name: record.identity?.name ?? copy.name, memberId, where: `stopped, in ${directory}` },
@@ -137,7 +137,7 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
           name,
           memberId,
           why: `${directory} can't be used: ${messageOf(error)}`,
-          ...(mayBeIntact(error) && { need }),
+          ...(mayBeIntact(error) && { howToRead: need }),
         },
       },
     ];
@@ -156,7 +156,7 @@ function mayBeIntact(error: unknown): boolean {
 }
 
 async function querySharedBrokers(
-  { copy, cluster, members = [] }: SurveyResponse & { readonly copy: FoundData; readonly cluster: string },
+  { copy, cluster, members = [] }: SurveyResponse & { readonly copy: SurveyedCopy; readonly cluster: string },
   record: MemberRecord,
   flags: ConnectionFlags,
 ): Promise<SurveyResponse[]> {

@@ -1,4 +1,4 @@
-import { judgeWitness, provesLoss, type Survey, type WitnessReading } from "@quorate/lifecycle";
+import { evaluateWitness, provesLoss, type Survey, type WitnessReading } from "@quorate/lifecycle";
 import { findingText } from "./witness-lines";
 
 const votersOf = (...ids: bigint[]) =>
@@ -13,8 +13,8 @@ const M2 = {
 const without = (objects: WitnessReading["objects"]): WitnessReading => ({ objects, notes: [] });
 
 /** The command asks again after new proof of a loss, so that must be exactly what it prints as lost. */
-function lossText(...given: Parameters<typeof judgeWitness>): string {
-  const finding = judgeWitness(...given)!;
+function lossText(...given: Parameters<typeof evaluateWitness>): string {
+  const finding = evaluateWitness(...given)!;
   const text = findingText(finding, given[1]);
   expect(provesLoss(finding)).toBe(text.startsWith("LOST"));
   return text;

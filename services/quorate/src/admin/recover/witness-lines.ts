@@ -1,9 +1,9 @@
 import { messageOf, systemClock } from "@quorate/base";
-import type { FoundData, Survey, WitnessFinding } from "@quorate/lifecycle";
+import type { SurveyedCopy, Survey, WitnessFinding } from "@quorate/lifecycle";
 import { openWitnessStore, WitnessStores } from "@quorate/witness";
 import { timeText } from "../../terminal/time-text";
 
-type ChosenCopy = Pick<FoundData, "name" | "revision">;
+type ChosenCopy = Pick<SurveyedCopy, "name" | "revision">;
 
 export function witnessLines(finding: WitnessFinding | undefined, chosen: ChosenCopy): string[] {
   if (finding === undefined) return [];

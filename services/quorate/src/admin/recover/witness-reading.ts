@@ -10,7 +10,7 @@ export interface WitnessDependencies {
 
 const REAL_DEPENDENCIES: WitnessDependencies = { clock: systemClock, open: openWitnessStore };
 /** How long the witness is watched. A leader that misses a voter writes a witness note within this time, even if its store is slow. */
-export const WATCH_MS = 1.5 * NOTE_INTERVAL_MS;
+export const WITNESS_WATCH_MS = 1.5 * NOTE_INTERVAL_MS;
 const POLL_MS = 1000;
 
 /** Reads the objects and notes of the witness. A store that fails gets a second attempt. */
@@ -40,7 +40,7 @@ export async function awaitNextNote(
   survey: Survey,
   dependencies = REAL_DEPENDENCIES,
 ): Promise<WitnessReading> {
-  const end = dependencies.clock.now() + WATCH_MS;
+  const end = dependencies.clock.now() + WITNESS_WATCH_MS;
   for (;;) {
     await pause(POLL_MS, dependencies.clock);
     const after = await readOnce(survey, dependencies);

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackupKey, BackupRepository, chainTo, DirectoryBlobStore, readChain } from "@quorate/backup";
-import { restoreState, scratchHash } from "@quorate/restore";
+import { restoreState, hashInScratchDirectory } from "@quorate/restore";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-earlier-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -26,7 +26,7 @@ describe.each([
       const backups = chain.map((manifest) => ({ kind: manifest.kind, chunks: repository.read(manifest) }));
       const expected = chain.at(-1)!.hashKv;
       const request = { scratchDirectory: root, backups, revision: Number(revision), expected };
-      expect(await scratchHash(request)).toBe(hash);
+      expect(await hashInScratchDirectory(request)).toBe(hash);
     }
   });
 });
@@ -89,6 +89,6 @@ describe("backups of format 3", () => {
     const point = chainTo((await repository.list()).manifests, { revision });
     expect(point.chain.map(({ formatVersion }) => formatVersion)).toEqual(Array(length).fill(3));
     const backups = readChain(repository, point);
-    expect(await scratchHash({ scratchDirectory: root, backups, revision })).toBe(hash);
+    expect(await hashInScratchDirectory({ scratchDirectory: root, backups, revision })).toBe(hash);
   });
 });

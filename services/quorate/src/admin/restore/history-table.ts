@@ -9,9 +9,9 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
     history.id,
     secondText(history.branch.since),
     secondText(lastBackupTime(history)),
-    String(history.made.at(-1)!.revision),
+    String(history.ownBackups.at(-1)!.revision),
     keysText(history),
-    String(history.made.length),
+    String(history.ownBackups.length),
     historyRemarks(history),
   ]);
   const head = ["HISTORY", "FIRST BACKUP", "LAST BACKUP", "REVISION", "KEYS", "BACKUPS", "NOTE"];
@@ -19,7 +19,7 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
 }
 
 /** Returns the number of keys in the last backup of a history that records it. An incremental backup has that number only in its `lineage` blob, if at all. */
-export function lastCounted({
+export function lastKeyCount({
   backups,
 }: History<Manifest>): { readonly keys: number; readonly revision: number } | undefined {
   const last = backups.findLast(({ kind, keyCount }) => kind === "full" || keyCount !== undefined);
@@ -27,9 +27,9 @@ export function lastCounted({
 }
 
 function keysText(history: History<Manifest>): string {
-  const keyCount = lastCounted(history);
+  const keyCount = lastKeyCount(history);
   if (keyCount === undefined) return "-";
-  const isOld = keyCount.revision < history.made.at(-1)!.revision;
+  const isOld = keyCount.revision < history.ownBackups.at(-1)!.revision;
   return isOld ? `${keyCount.keys} at revision ${keyCount.revision}` : `${keyCount.keys}`;
 }
 

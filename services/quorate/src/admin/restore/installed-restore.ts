@@ -11,9 +11,9 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
 import { timeText } from "../../terminal/time-text";
 import { findRememberedBackups } from "./remembered-backups";
-import type { Layout } from "./layouts";
+import type { RestoreLayout } from "./layouts";
 import type { GivenRestoreFlags } from "./missing-flags";
-import { toAlternative, refusal, withPointFlags } from "./refusal";
+import { toAlternative, restoreRefusalError, withPointFlags } from "./refusal";
 import type { RestoreFlags } from "./restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
 
@@ -22,8 +22,8 @@ import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
  *
  * @throws {CommandError} The settings lack something too.
  */
-export function withInstalled(flags: GivenRestoreFlags, installed: InstalledMember): GivenRestoreFlags {
-  const { home, cluster, name, dataDir, members, backups } = installed;
+export function withInstalledDefaults(flags: GivenRestoreFlags, installed: InstalledMember): GivenRestoreFlags {
+  const { configDir: home, cluster, name, dataDir, members, backups } = installed;
   if (backups === undefined) throw usageError(`The settings in ${home} name no backup target. Give --from.`);
   const needsMembers = flags.sameMembers !== true && flags.initialCluster === undefined;
   if (needsMembers && members === undefined)
@@ -49,7 +49,7 @@ export function withInstalled(flags: GivenRestoreFlags, installed: InstalledMemb
  *
  * @throws {CommandError} It is neither.
  */
-export function expectRoom({ dataDir, unit, name }: InstalledMember): void {
+export function requireEmptyDataDirectory({ dataDir, unit, name }: InstalledMember): void {
   if (existsSync(dataDir) && listDataDirectory(dataDir).length > 0)
     throw new CommandError(
       `${dataDir} is not empty, so nothing was changed. If it has the cluster's data, use \`${commandName()} recover\`, which keeps newer writes. ` +
@@ -74,9 +74,9 @@ export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean):
       { cause },
     );
   });
-  if (opened.wish.target !== "newest" || !isPerMachineTarget(flags.from)) return opened;
+  if (opened.request.target !== "newest" || !isPerMachineTarget(flags.from)) return opened;
   await opened[Symbol.asyncDispose]();
-  throw refusal(
+  throw restoreRefusalError(
     `Each machine has a ${LOCAL_BACKUPS} of its own, with the backups from when its agent was active. Another one may have later backups: ` +
       `compare \`${commandName()} backup list --from ${LOCAL_BACKUPS}\` on all, and restore where the revision is highest`,
     [toAlternative(opened, withPointFlags)],
@@ -132,7 +132,7 @@ function canCreate(path: string): boolean {
 export function planText(
   point: RestorePoint,
   { from, name, dataDir }: RestoreFlags,
-  { cluster, members }: Layout,
+  { cluster, members }: RestoreLayout,
 ): string {
   return (
     `Backups: ${printable(from)}\n` +

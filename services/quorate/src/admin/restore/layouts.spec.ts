@@ -9,7 +9,7 @@ describe("the start command after a restore", () => {
       dataDir: "/data",
       initialAdvertisePeerUrls: "http://10.0.0.1:2380",
     };
-    const { next } = chooseLayout(flags as RestoreFlags);
+    const { startCommand: next } = chooseLayout(flags as RestoreFlags);
     expect(next.match(/--listen-\S+ \S+/g)).toEqual([
       "--listen-peer-urls http://10.0.0.1:2380",
       "--listen-client-urls http://10.0.0.1:2379",

@@ -11,7 +11,7 @@ import { MEMBERS_DEFAULT, newTopology } from "../../dev/topology";
 import { fenceOffEtcd } from "@quorate/member";
 import {
   writeMember,
-  foundedClusterId,
+  bootstrapClusterId,
   initialMemberId,
   parseInitialCluster,
   withInitialMemberIds,
@@ -22,7 +22,7 @@ import type { RestoreFlags } from "./restore-flags";
 import { CLUSTER_DEFAULT } from "../../connection/cluster-file";
 
 /** The contents of a restored data directory. */
-export interface Layout {
+export interface RestoreLayout {
   readonly cluster: string;
   readonly clusterId: bigint;
   readonly members: readonly RestoredMember[];
@@ -31,7 +31,7 @@ export interface Layout {
   /** Writes the other files of the data directory, after the members' data. */
   finish(directory: string): void | Promise<void>;
   /** The command that starts the restored member, to be shown to the user. */
-  readonly next: string;
+  readonly startCommand: string;
 }
 
 const MEMBERS_MAX = 9;
@@ -45,7 +45,7 @@ type ChooseId = (cluster: string, derivedId: bigint) => bigint;
  *
  * @throws {CommandError} A flag is missing or invalid.
  */
-export function chooseLayout(flags: RestoreFlags, chooseId: ChooseId = (_, derivedId) => derivedId): Layout {
+export function chooseLayout(flags: RestoreFlags, chooseId: ChooseId = (_, derivedId) => derivedId): RestoreLayout {
   switch (flags.layout) {
     case "member":
       return memberLayout(flags, chooseId);
@@ -59,7 +59,7 @@ export function chooseLayout(flags: RestoreFlags, chooseId: ChooseId = (_, deriv
 }
 
 /** The layout for `quorate member`. The ids are derived from the token and the peer URLs, as in a new cluster. */
-function memberLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
+function memberLayout(flags: RestoreFlags, chooseId: ChooseId): RestoreLayout {
   const name = flags.name ?? "default";
   // Without a token this may be a copy beside a cluster that still runs, so it gets a name of its own.
   const newToken = (): string => `restored-${randomBytes(4).toString("hex")}`;
@@ -76,7 +76,7 @@ function memberLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
     );
   const members = withInitialMemberIds(initialMembers, token);
   const memberId = initialMemberId(ownMember.peerUrls, token);
-  const clusterId = chooseId(token, foundedClusterId(members.map(({ id }) => id)));
+  const clusterId = chooseId(token, bootstrapClusterId(members.map(({ id }) => id)));
   const peers = initialMembers.filter((initialMember) => initialMember !== ownMember).flatMap(({ peerUrls }) => peerUrls);
   return {
     cluster: token,
@@ -95,7 +95,7 @@ function memberLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
         peers,
       });
     },
-    next: memberStartCommand(name, flags.dataDir, advertised),
+    startCommand: memberStartCommand(name, flags.dataDir, advertised),
   };
 }
 
@@ -128,7 +128,7 @@ function advertisedPeerUrls(name: string, { initialAdvertisePeerUrls, initialClu
 }
 
 /** The layout for a separate raft-node. Unless the flags give the ids, they are derived from the names, as in a new cluster. */
-function raftNodeLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
+function raftNodeLayout(flags: RestoreFlags, chooseId: ChooseId): RestoreLayout {
   const cluster = clusterName("--cluster", requireFlag(flags, "cluster"));
   const name = requireFlag(flags, "name");
   const parts = (flags.initialCluster ?? name).split(",").map((part) => part.replace(/\s*=\s*/, "=").trim());
@@ -146,17 +146,17 @@ function raftNodeLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
     cluster,
     clusterId:
       flags.clusterId === undefined
-        ? chooseId(cluster, foundedClusterId(members.map(({ id }) => id)))
+        ? chooseId(cluster, bootstrapClusterId(members.map(({ id }) => id)))
         : parseIdFlag("--cluster-id", flags.clusterId),
     members: requireDistinct(members),
     memberDirectories: [{ memberId: ownMember.id, directory: "." }],
     finish: () => undefined,
-    next: `${commandName()} raft-node ${start} --data-dir ${shellQuote(flags.dataDir)} (and the flags for its brokers)`,
+    startCommand: `${commandName()} raft-node ${start} --data-dir ${shellQuote(flags.dataDir)} (and the flags for its brokers)`,
   };
 }
 
 /** The layout for `quorate dev`, with the data of all members. */
-function devLayout(flags: RestoreFlags): Layout {
+function devLayout(flags: RestoreFlags): RestoreLayout {
   const cluster = clusterName("--cluster", flags.cluster ?? CLUSTER_DEFAULT);
   const size = flags.members === undefined ? MEMBERS_DEFAULT : countOf("--members", flags.members);
   if (size > MEMBERS_MAX) throw usageError(`--members must be at most ${MEMBERS_MAX}`);
@@ -172,12 +172,12 @@ function devLayout(flags: RestoreFlags): Layout {
     members,
     memberDirectories: members.map(({ id, name }) => ({ memberId: id, directory: name })),
     finish: (directory) => writeTopology(directory, topology),
-    next: devClusterCommand(flags.dataDir, "dev"),
+    startCommand: devClusterCommand(flags.dataDir, "dev"),
   };
 }
 
 /** Returns the members' directories with their full paths. */
-export function resolveMemberDirectories(layout: Layout, directory: string): Layout["memberDirectories"] {
+export function resolveMemberDirectories(layout: RestoreLayout, directory: string): RestoreLayout["memberDirectories"] {
   return layout.memberDirectories.map((member) => ({ ...member, directory: join(directory, member.directory) }));
 }
 

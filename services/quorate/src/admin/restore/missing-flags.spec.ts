@@ -1,4 +1,4 @@
-import { completed, withMembers } from "./missing-flags";
+import { completeRestoreFlags, withMembers } from "./missing-flags";
 
 describe("missing flags of restore", () => {
   it.each([
@@ -12,18 +12,18 @@ describe("missing flags of restore", () => {
       "also needs --data-dir, --name, --cluster, --initial-cluster.",
     ],
   ])("are named all at once: %j", (given, expected) => {
-    expect(() => completed(given)).toThrow(expected);
+    expect(() => completeRestoreFlags(given)).toThrow(expected);
   });
 
   it("are derived where that is possible", () => {
     const from = "/backups";
-    expect(completed({ from, layout: "member", name: "m1" })).toMatchObject({ dataDir: "m1.quorate" });
-    expect(completed({ from, layout: "dev" })).toMatchObject({ dataDir: ".quorate/dev" });
-    expect(completed({ from, layout: "dev", dataDir: "/data" })).toMatchObject({ dataDir: "/data" });
+    expect(completeRestoreFlags({ from, layout: "member", name: "m1" })).toMatchObject({ dataDir: "m1.quorate" });
+    expect(completeRestoreFlags({ from, layout: "dev" })).toMatchObject({ dataDir: ".quorate/dev" });
+    expect(completeRestoreFlags({ from, layout: "dev", dataDir: "/data" })).toMatchObject({ dataDir: "/data" });
   });
 
   it("are taken from the former members with --same-members", () => {
-    const flags = completed({ from: "/backups", layout: "member", sameMembers: true });
+    const flags = completeRestoreFlags({ from: "/backups", layout: "member", sameMembers: true });
     expect(withMembers(flags, "a=http://a:2380")).toMatchObject({
       name: "a",
       initialCluster: "a=http://a:2380",
@@ -33,7 +33,7 @@ describe("missing flags of restore", () => {
     expect(() => withMembers({ ...flags, name: "d" }, three)).toThrow("were a, b, c.");
     expect(() => withMembers({ ...flags, name: "b" }, three)).toThrow("--initial-cluster-token NAME");
     expect(withMembers({ ...flags, name: "b", initialClusterToken: "t" }, three).initialCluster).toBe(three);
-    expect(() => completed({ from: "/b", layout: "dev", sameMembers: true })).toThrow(
+    expect(() => completeRestoreFlags({ from: "/b", layout: "dev", sameMembers: true })).toThrow(
       "--same-members stands",
     );
   });

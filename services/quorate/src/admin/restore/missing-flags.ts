@@ -16,7 +16,7 @@ const REQUIRED_FLAGS: Readonly<Record<string, readonly (keyof RestoreFlags)[]>> 
  *
  * @throws {CommandError} Others are missing. All of them are named at once.
  */
-export function completed(flags: GivenRestoreFlags): RestoreFlags {
+export function completeRestoreFlags(flags: GivenRestoreFlags): RestoreFlags {
   const hasOthers = flags.layout === "member" && (flags.initialCluster?.split(",").length ?? 1) > 1;
   const required = [
     ...(REQUIRED_FLAGS[flags.layout] ?? ["from"]),

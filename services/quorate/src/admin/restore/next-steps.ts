@@ -1,11 +1,11 @@
 /** The instructions that are printed after `quorate restore`. Only one member is restored. The others start empty, and get their data from it. */
 import { hexId, printable } from "@quorate/base";
 import { shellQuote } from "../../terminal/command-name";
-import type { Layout } from "./layouts";
+import type { RestoreLayout } from "./layouts";
 import type { RestoreFlags } from "./restore-flags";
 
 type Flags = Pick<RestoreFlags, "layout" | "initialCluster" | "clusterId">;
-type Members = Pick<Layout, "cluster" | "clusterId" | "members" | "memberDirectories" | "next">;
+type Members = Pick<RestoreLayout, "cluster" | "clusterId" | "members" | "memberDirectories" | "startCommand">;
 
 /**
  * Returns the instructions for starting the restored cluster.
@@ -13,7 +13,7 @@ type Members = Pick<Layout, "cluster" | "clusterId" | "members" | "memberDirecto
  * @param unit The member's systemd unit, if `quorate init` has set this machine up.
  */
 export function nextSteps(flags: Flags, layout: Members, unit: string | undefined): string {
-  const { members, memberDirectories, next: startCommand } = layout;
+  const { members, memberDirectories, startCommand } = layout;
   const isRestored = ({ id }: Members["members"][number]): boolean =>
     memberDirectories.some(({ memberId }) => memberId === id);
   const systemctlCommand = (name: string): string => `systemctl enable --now ${unit} backup-agent@${name}`;

@@ -1,4 +1,4 @@
-import { clockJumps, type Manifest, type RestorePoint } from "@quorate/backup";
+import { findClockJumps, type Manifest, type RestorePoint } from "@quorate/backup";
 import { timeText } from "../../terminal/time-text";
 
 /** How many clock jumps are reported. The newest few are enough to show the problem. */
@@ -19,7 +19,7 @@ export function laterRevisionsWarning({ revision, time, next }: RestorePoint, fl
  * @param manifests The backups, in the order in which they were made.
  */
 export function clockJumpWarnings(manifests: readonly Manifest[]): string[] {
-  return clockJumps(manifests)
+  return findClockJumps(manifests)
     .slice(-REPORTED_JUMPS_MAX)
     .map(
       ({ before, after }) =>

@@ -1,15 +1,15 @@
 /** Turns the restore planner's refusal into a message that has the command line for each alternative. */
 import { HistoryChoiceError, PointUnavailableError, requestForPlan, type RestorePlan } from "@quorate/backup";
 import { CommandError } from "../../terminal/command-error";
-import { repeatedCommand } from "../../terminal/repeated-command";
+import { rewriteCommandLine } from "../../terminal/repeated-command";
 import { timeText } from "../../terminal/time-text";
 import { originalArgs } from "../../terminal/word-bytes";
 import { historyTable } from "./history-table";
-import { withInstants } from "./time-flag";
+import { withAbsoluteTimes } from "./time-flag";
 
 /** A state that the user may restore instead, and the command that does so. */
-export interface Choice {
-  readonly what: string;
+export interface RestoreAlternative {
+  readonly description: string;
   readonly command: string;
 }
 
@@ -32,7 +32,7 @@ const POINT_FLAGS = [
  * @param dropped The flags to remove. Each takes a value.
  */
 export function commandWith(dropped: readonly string[], added: readonly string[]): string {
-  return repeatedCommand(withInstants(originalArgs()), dropped, added);
+  return rewriteCommandLine(withAbsoluteTimes(originalArgs()), dropped, added);
 }
 
 /** Returns the current command line with the flags that select a restore point. For `restore`, `recover`, and `undelete` without `--as-of`. */
@@ -55,29 +55,29 @@ export function withAsOf({ point }: RestorePlan): string {
  */
 export function explainedRefusal(error: unknown, buildCommand: CommandBuilder): unknown {
   if (error instanceof PointUnavailableError)
-    return refusal(
+    return restoreRefusalError(
       error.message,
-      error.offers.map((plan) => toAlternative(plan, buildCommand)),
+      error.alternatives.map((plan) => toAlternative(plan, buildCommand)),
       error,
     );
   if (!(error instanceof HistoryChoiceError)) return error;
   if (error.histories.length > 0) process.stderr.write(`${historyTable(error.histories)}\n`);
   const choices = error.histories.map(({ id }) => ({
-    what: `the history ${id}`,
+    description: `the history ${id}`,
     command: commandWith(["--history"], ["--history", id]),
   }));
-  return refusal(error.message, choices, error);
+  return restoreRefusalError(error.message, choices, error);
 }
 
-export function toAlternative(plan: RestorePlan, buildCommand: CommandBuilder): Choice {
+export function toAlternative(plan: RestorePlan, buildCommand: CommandBuilder): RestoreAlternative {
   return {
-    what: `revision ${plan.point.revision}, written by ${timeText(plan.point.time)}`,
+    description: `revision ${plan.point.revision}, written by ${timeText(plan.point.time)}`,
     command: buildCommand(plan),
   };
 }
 
-export function refusal(reason: string, choices: readonly Choice[], cause?: unknown): CommandError {
-  const lines = choices.flatMap(({ what: description, command }) => [`To take ${description}:`, `  ${command}`]);
+export function restoreRefusalError(reason: string, choices: readonly RestoreAlternative[], cause?: unknown): CommandError {
+  const lines = choices.flatMap(({ description, command }) => [`To take ${description}:`, `  ${command}`]);
   const first = `${reason}. Nothing was changed.${choices.length > 0 ? "" : " No state can be restored."}`;
   return new CommandError([first, ...lines], 1, { cause });
 }

@@ -1,29 +1,29 @@
-import { listedIdOf, originOf, readEnd } from "@quorate/backup";
+import { listedIdOf, originOf, readLastOfChain } from "@quorate/backup";
 import { resolve } from "node:path";
 import { printable, asError } from "@quorate/base";
-import { systemReason } from "@quorate/options";
+import { describeFileError } from "@quorate/options";
 import { restoreMembers } from "@quorate/raft-node";
 import { Command, Option } from "commander";
-import { checkTarget, fillDirectory, unfinishedRestores } from "@quorate/member-folder";
+import { checkRestoreTarget, fillDirectory, unfinishedRestores } from "@quorate/member-folder";
 import { CommandError } from "../../terminal/command-error";
 import { printWarning } from "../../output/print-warning";
 import { installedMember, type InstalledMember } from "../../connection/installation";
 import { timeText } from "../../terminal/time-text";
-import { expectBulkData } from "../bulk-data";
+import { tuneForBulkData } from "../bulk-data";
 import { formerMembers } from "./former-members";
 import {
   becomeInstalledUser,
-  expectRoom,
+  requireEmptyDataDirectory,
   openKnownPoint,
   planText,
-  withInstalled,
+  withInstalledDefaults,
 } from "./installed-restore";
-import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";
+import { completeRestoreFlags, withMembers, type GivenRestoreFlags } from "./missing-flags";
 import { nextSteps } from "./next-steps";
 import { chooseLayout, resolveMemberDirectories } from "./layouts";
 import { parseBumpRevision, HISTORY_HELP, jumpsByClock, parseRestoreTarget, type RestoreFlags } from "./restore-flags";
 import type { OpenRestorePoint } from "./restore-point";
-import { restoredId } from "./restored-id";
+import { restoredClusterId } from "./restored-id";
 import { restoredAccess } from "./restored-access";
 import { RowProgress } from "./row-progress";
 
@@ -93,7 +93,7 @@ export function restoreCommand(): Command {
     )
     .action(async (givenFlags: GivenRestoreFlags) => {
       const member = givenFlags.from === undefined && givenFlags.layout === "member" ? installedMember() : undefined;
-      const flags = completed(member === undefined ? givenFlags : withInstalled(givenFlags, member));
+      const flags = completeRestoreFlags(member === undefined ? givenFlags : withInstalledDefaults(givenFlags, member));
       const dataDir = resolve(flags.dataDir);
       await withRestoreErrors(dataDir, () => restore({ ...flags, dataDir }, member));
     });
@@ -114,11 +114,11 @@ async function restore(givenFlags: RestoreFlags, installed: InstalledMember | un
       `${directory} holds an unfinished restore. Unless that still runs, delete it to free the disk space`,
     );
   const member = installed?.dataDir === givenFlags.dataDir ? installed : undefined;
-  if (member !== undefined) expectRoom(member);
+  if (member !== undefined) requireEmptyDataDirectory(member);
   if (installed !== undefined) await becomeInstalledUser(installed, givenFlags);
-  checkTarget(givenFlags.dataDir);
+  checkRestoreTarget(givenFlags.dataDir);
   await using opened = await openKnownPoint(givenFlags, installed !== undefined);
-  expectBulkData();
+  tuneForBulkData();
   const { repository, clusterOf, histories, highestRevision } = opened;
   const clusterIds = new Set(histories.map(({ lineage }) => lineage.clusterId));
   await opened.read(async (plan, state) => {
@@ -126,11 +126,11 @@ async function restore(givenFlags: RestoreFlags, installed: InstalledMember | un
     const access = await restoredAccess(opened, plan, givenFlags.usersFrom);
     const flags = {
       ...(givenFlags.sameMembers === true
-        ? withMembers(givenFlags, await formerMembers(readEnd(repository, point)))
+        ? withMembers(givenFlags, await formerMembers(readLastOfChain(repository, point)))
         : givenFlags),
     };
     const layout = chooseLayout(flags, (cluster, id) =>
-      cluster === clusterOf ? restoredId(id, point.id, clusterIds, printWarning) : id,
+      cluster === clusterOf ? restoredClusterId(id, point.id, clusterIds, printWarning) : id,
     );
     if (bumpRevision > 0 && point.revision + bumpRevision <= highestRevision)
       printWarning(
@@ -199,7 +199,7 @@ async function withRestoreErrors(dataDir: string, action: () => Promise<void>): 
     if (typeof code !== "string") throw error;
     if (syscall !== undefined)
       throw new CommandError(
-        `Cannot restore into ${dataDir}: ${systemReason(error, dataDir)}. Choose another --data-dir.`,
+        `Cannot restore into ${dataDir}: ${describeFileError(error, dataDir)}. Choose another --data-dir.`,
         1,
         { cause: error },
       );

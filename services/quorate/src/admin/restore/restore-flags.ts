@@ -1,4 +1,4 @@
-import type { RememberedBackup, RestoreWish, S3Files } from "@quorate/backup";
+import type { RememberedBackup, RestoreRequest, S3Files } from "@quorate/backup";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { usageError } from "../../terminal/command-error";
 import { countOf } from "../../terminal/whole-number";
@@ -58,7 +58,7 @@ export function parseRestoreTarget({
   backup,
   toRevision,
   toTime,
-}: Omit<BackupChoice, "from">): RestoreWish["target"] {
+}: Omit<BackupChoice, "from">): RestoreRequest["target"] {
   if ([backup, toRevision, toTime].filter((flag) => flag !== undefined).length > 1)
     throw usageError("--backup, --to-revision and --to-time exclude each other");
   if (backup !== undefined) return { backup };

@@ -4,19 +4,19 @@ import {
   BackupRepository,
   listClusterNames,
   highestRevisionIn,
-  judgeTarget,
+  planFromTarget,
   NoSuchBackupError,
   openBlobStore,
   readChain,
-  readJudged,
+  readWithFallback,
   type BlobStore,
   type History,
   type ListedTarget,
   type Manifest,
   type RestorePlan,
-  type RestoreWish,
+  type RestoreRequest,
 } from "@quorate/backup";
-import type { RestoreRequest } from "@quorate/restore";
+import type { StateRestoreRequest } from "@quorate/restore";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { useS3Settings } from "../../connection/s3-settings";
 import { laterRevisionsWarning } from "./point-notes";
@@ -27,7 +27,7 @@ import { textLine } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 
 /** The input that `restoreState` needs. Its chunks can be read only once. */
-type RestoreInput = Pick<RestoreRequest, "backups" | "revision" | "expected">;
+type RestoreInput = Pick<StateRestoreRequest, "backups" | "revision" | "expected">;
 
 /** Chooses a history if the flags don't. */
 type HistoryChooser = (histories: ListedTarget["histories"]) => History<Manifest> | undefined;
@@ -36,9 +36,9 @@ type HistoryChooser = (histories: ListedTarget["histories"]) => History<Manifest
 export class NoReadableBackupError extends NoSuchBackupError {}
 
 /** A restore point that the restore planner has accepted, with the means to read it. */
-export interface JudgedPoint extends RestorePlan {
+export interface ResolvedRestorePoint extends RestorePlan {
   readonly repository: BackupRepository;
-  readonly wish: RestoreWish;
+  readonly request: RestoreRequest;
   /** All histories that have backups under the cluster's name. */
   readonly histories: readonly History<Manifest>[];
   /** The highest revision in any of these histories. */
@@ -54,14 +54,14 @@ export interface JudgedPoint extends RestorePlan {
   read<T>(action: (plan: RestorePlan, state: RestoreInput) => Promise<T>): Promise<T>;
 }
 
-export interface OpenRestorePoint extends JudgedPoint, AsyncDisposable {
+export interface OpenRestorePoint extends ResolvedRestorePoint, AsyncDisposable {
   readonly clusterOf: string;
 }
 
 /**
  * Opens the backup store, and finds the restore point that the flags choose.
  *
- * @throws The errors of {@link findPoint}.
+ * @throws The errors of {@link findRestorePoint}.
  */
 export async function openRestorePoint(choice: BackupChoice, chooseHistory?: HistoryChooser): Promise<OpenRestorePoint> {
   const { encryptionKeyFile } = choice;
@@ -72,7 +72,7 @@ export async function openRestorePoint(choice: BackupChoice, chooseHistory?: His
   const store = stack.use(await openBlobStore(choice.from, { warn: printWarning }));
   const clusterOf = choice.clusterOf ?? (await onlyClusterIn(store, choice.from));
   const repository = new BackupRepository({ cluster: clusterOf, key }, { store });
-  const resolved = await findPoint(
+  const resolved = await findRestorePoint(
     repository,
     { ...choice, remembered: filterByCluster(choice.remembered, clusterOf) },
     choice.asOf === undefined ? withPointFlags : withAsOf,
@@ -87,17 +87,17 @@ export async function openRestorePoint(choice: BackupChoice, chooseHistory?: His
  *
  * @throws {CommandError} The backups don't have exactly that point. The error lists the alternatives, and has the restore planner's error as its cause.
  */
-export async function findPoint(
+export async function findRestorePoint(
   repository: BackupRepository,
   choice: Omit<BackupChoice, "from">,
   buildCommand: CommandBuilder,
   chooseHistory: HistoryChooser = () => undefined,
-): Promise<JudgedPoint> {
+): Promise<ResolvedRestorePoint> {
   const { remembered, revisionAtTime } = choice;
   const target = parseRestoreTarget(choice);
   const namesBackup = typeof target === "object" && "backup" in target;
   const reportedTopics = new Set<string>();
-  const buildRequest = ({ histories, problems }: ListedTarget): RestoreWish => {
+  const buildRequest = ({ histories, problems }: ListedTarget): RestoreRequest => {
     for (const { id, error } of problems.toReversed()) {
       // Thousands of backups may have the same missing encryption key, so only the newest is reported.
       const topic = error instanceof BackupKeyError ? error.why : id;
@@ -115,8 +115,8 @@ export async function findPoint(
   const refuse = (error: unknown): never => {
     throw explainedRefusal(error, buildCommand);
   };
-  const planned = await judgeTarget(repository, buildRequest, remembered).catch(refuse);
-  const { contents, wish: request, plan } = planned;
+  const planned = await planFromTarget(repository, buildRequest, remembered).catch(refuse);
+  const { contents, request, plan } = planned;
   const { histories } = contents;
   if (histories.length > 1 && !namesBackup)
     process.stderr.write(
@@ -130,8 +130,8 @@ export async function findPoint(
     expected: point.chain.at(-1)!.hashKv,
   });
   let { problems } = contents;
-  const read: JudgedPoint["read"] = (action) =>
-    readJudged(
+  const read: ResolvedRestorePoint["read"] = (action) =>
+    readWithFallback(
       planned,
       remembered,
       (current) => {
@@ -150,7 +150,7 @@ export async function findPoint(
   return {
     ...plan,
     repository,
-    wish: request,
+    request,
     histories,
     highestRevision,
     state: stateOf(plan),

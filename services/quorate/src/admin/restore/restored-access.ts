@@ -1,7 +1,7 @@
-import type { BackupRepository, RestorePlan, RestoreWish } from "@quorate/backup";
-import { AccessChoiceError, chooseAccess, type Access } from "@quorate/restore";
+import type { BackupRepository, RestorePlan, RestoreRequest } from "@quorate/backup";
+import { AccessChoiceError, chooseAccess, type AuthAndQuotas } from "@quorate/restore";
 import { timeText } from "../../terminal/time-text";
-import { commandWith, refusal } from "./refusal";
+import { commandWith, restoreRefusalError } from "./refusal";
 import type { RestoreFlags } from "./restore-flags";
 
 /**
@@ -10,10 +10,10 @@ import type { RestoreFlags } from "./restore-flags";
  * @throws {CommandError}
  */
 export async function restoredAccess(
-  { repository, wish }: { readonly repository: BackupRepository; readonly wish: RestoreWish },
+  { repository, request: wish }: { readonly repository: BackupRepository; readonly request: RestoreRequest },
   plan: RestorePlan,
   usersFrom: RestoreFlags["usersFrom"],
-): Promise<Access | undefined> {
+): Promise<AuthAndQuotas | undefined> {
   try {
     return await chooseAccess(repository, wish, plan, usersFrom);
   } catch (error) {
@@ -21,8 +21,8 @@ export async function restoredAccess(
     const choices = error.choices.map(({ side, backup, isAuthEnabled }) => {
       const state = `authentication ${isAuthEnabled ? "on" : "OFF, so that anybody can read all keys"}`;
       const description = `those of ${timeText(backup.createdAt)}, at revision ${backup.revision} (${state})`;
-      return { what: description, command: commandWith(["--users-from"], ["--users-from", side]) };
+      return { description, command: commandWith(["--users-from"], ["--users-from", side]) };
     });
-    throw refusal(error.message, choices);
+    throw restoreRefusalError(error.message, choices);
   }
 }

@@ -10,7 +10,7 @@ export class RowProgress implements Disposable {
     this.#total = chain.reduce((sum, { rows }) => sum + rows, 0);
   }
 
-  readonly progress = (rows: number): void => this.#line.reach("restored", rows, this.#total);
+  readonly progress = (rows: number): void => this.#line.set("restored", rows, this.#total);
 
   /** Ends the progress line. Call this before printing anything else. */
   end(): void {

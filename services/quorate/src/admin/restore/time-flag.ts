@@ -1,7 +1,7 @@
 /** Parses times as people type them: as an age such as `10m`, or as a timestamp. */
 import { usageError } from "../../terminal/command-error";
 
-export interface GivenTime {
+export interface ParsedTime {
   /** Milliseconds since 1970. */
   readonly time: number;
   /** The age in seconds, if the time was given as one. The same text then means a different time in each run. */
@@ -24,7 +24,7 @@ const TIMESTAMP =
 export const STARTED_AT = Math.floor(performance.timeOrigin);
 
 /** Returns the arguments with each age replaced by a timestamp. An age would mean a later time when the command is run again. */
-export function withInstants(args: readonly string[], now = STARTED_AT): string[] {
+export function withAbsoluteTimes(args: readonly string[], now = STARTED_AT): string[] {
   // The name of a plan already contains its timestamp.
   if (args.some((arg) => /^--plan(?:=|$)/.test(arg))) return [...args];
   return args.map((arg, index) => {
@@ -43,7 +43,7 @@ export function withInstants(args: readonly string[], now = STARTED_AT): string[
  * @param orElse What else the flag takes, for the error message.
  * @throws {CommandError} The value is neither.
  */
-export function parseTimeFlag(flag: string, value: string, now = STARTED_AT, orElse = ""): GivenTime {
+export function parseTimeFlag(flag: string, value: string, now = STARTED_AT, orElse = ""): ParsedTime {
   const text = value.trim().replaceAll(/\s+/g, " ");
   const seconds = parseAgeSeconds(value);
   if (seconds !== undefined && seconds * 1000 < now)

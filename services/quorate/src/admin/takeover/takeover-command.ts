@@ -149,7 +149,7 @@ async function prepare(args: readonly string[], flags: PrepareFlags): Promise<vo
     await becomeUserOfEtcd(options);
     process.exitCode = await interruptible(async (signal) => {
       const isComplete = await prepareTakeover(options, settings, {
-        say: print,
+        print,
         signal,
         progress: (label, fraction) => bar.show(label, fraction),
       });

@@ -13,7 +13,7 @@ import {
   type RegistryKey,
 } from "@quorate/kubernetes";
 
-export interface Owner {
+export interface ObjectOwner {
   readonly uid: string | undefined;
   /** The keys under which the owner may be stored: in its dependant's namespace, or cluster-scoped. */
   readonly keys: readonly string[];
@@ -31,7 +31,7 @@ export interface KubernetesObject extends RegistryKey {
   readonly encryptionKey: string | undefined;
   readonly uid: string | undefined;
   /** The objects without which Kubernetes deletes this one. For a PersistentVolume, that may be its claim. */
-  readonly owners: readonly Owner[];
+  readonly owners: readonly ObjectOwner[];
   /** True if the object has a `deletionTimestamp`. Kubernetes sets it on a namespace, a pod, or an object with finalizers before it deletes the key. */
   readonly isBeingDeleted: boolean;
   /** True for Endpoints and EndpointSlices that a controller fills. */
@@ -86,8 +86,8 @@ export function kubernetesObjectOf(
   };
 }
 
-function ownersOf({ prefix, namespace: ownNamespace }: RegistryKey, path: string, json: Json | undefined): Owner[] {
-  const ownerOf = (reference: Json, apiVersion: string, kind: string): Owner => {
+function ownersOf({ prefix, namespace: ownNamespace }: RegistryKey, path: string, json: Json | undefined): ObjectOwner[] {
+  const ownerOf = (reference: Json, apiVersion: string, kind: string): ObjectOwner => {
     const stored = storedResourceOf(apiVersion, kind);
     const resources = stored ? [stored] : [`${apiVersion.split("/")[0]}/${pluralOf(kind)}`, pluralOf(kind)];
     const name = textAt(reference, "name") ?? "";

@@ -13,8 +13,8 @@ import { CommandError } from "../../terminal/command-error";
 import type { KeyPage } from "../past/backup-pages";
 import { currentHeader, isReadable, versionAt } from "../past/cluster-reads";
 import type { PastKeys } from "../past/past-keys";
-import { DELETIONS_READ } from "./read-plan";
-import { keysText } from "./undo-step";
+import { DELETION_SEARCH_OPTIONS } from "./read-plan";
+import { keyCountText } from "./undo-step";
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "deletedKeys">;
 
@@ -84,7 +84,7 @@ export async function lastDeletion(
     }
     if (lost > 0)
       gaps.push(
-        `${keysText(lost)} can't come back, because the values were compacted. A backup may have them.`,
+        `${keyCountText(lost)} can't come back, because the values were compacted. A backup may have them.`,
       );
   }
   const deletions = new Map(chosen.map((deleted) => [binaryString(deleted.key), deleted]));
@@ -100,7 +100,7 @@ async function findDeletions(
   const { revision } = await currentHeader({ range }, client);
   for (let span = SEARCH_WINDOW.revisions; ; span *= SEARCH_WINDOW.factor) {
     const after = afterRevision ?? (2 * span > revision ? 0 : revision - span);
-    const result = await client.deletedKeys(range, { ...DELETIONS_READ, times: true, after });
+    const result = await client.deletedKeys(range, { ...DELETION_SEARCH_OPTIONS, times: true, after });
     const isLast = afterRevision !== undefined || after === 0 || result.compactRevision > 0;
     if (isLast || result.lastRevision > 0) return { ...result, searchedAfter: after };
   }

@@ -2,7 +2,7 @@ import type { QuorateClient } from "@quorate/client";
 import { kubernetesObjectOf } from "./kubernetes-objects";
 import { isWrite, type UndoStep } from "./undo-step";
 
-export interface Namespace {
+export interface KubernetesNamespace {
   /** The API server's key prefix. It ends with a slash. */
   readonly prefix: string;
   readonly name: string;
@@ -10,7 +10,7 @@ export interface Namespace {
 
 /** Returns warnings for the undo of a namespace: what restoring its keys doesn't bring back, and what may block it. */
 export async function namespaceWarnings(
-  { prefix, name }: Namespace,
+  { prefix, name }: KubernetesNamespace,
   steps: readonly UndoStep[],
   client: Pick<QuorateClient, "get">,
 ): Promise<string[]> {

@@ -6,7 +6,7 @@
  * Some objects are created by their controller on demand, and an old one would only compete with its successor. They are restored only together with that controller. Pods and EndpointSlices also need a missing namespace: in an existing one, the controller replaces them first.
  */
 import type { KeyValue } from "@quorate/client";
-import { kubernetesObjectOf, type KubernetesObject, type Owner } from "./kubernetes-objects";
+import { kubernetesObjectOf, type KubernetesObject, type ObjectOwner } from "./kubernetes-objects";
 import { isWrite, type UndoAction, type UndoStep } from "./undo-step";
 
 const SHORT_LIVED = ["pods", "endpointslices"];
@@ -22,7 +22,7 @@ export interface OtherOwners {
 }
 
 /** Returns a function that finds the step of an owner. */
-export function ownerFinder(steps: readonly UndoStep[]): (owner: Owner) => UndoStep | undefined {
+export function ownerFinder(steps: readonly UndoStep[]): (owner: ObjectOwner) => UndoStep | undefined {
   const objects = steps.filter(({ object }) => object !== undefined);
   const byKey = new Map(objects.map((step) => [step.past.keyText, step]));
   const byUid = new Map(objects.filter(({ object }) => object!.uid).map((step) => [step.object!.uid, step]));
@@ -49,10 +49,10 @@ export function withOwnership(steps: readonly UndoStep[], others: OtherOwners): 
   const skipped = new Map<UndoStep, UndoAction>();
   const isWritten = (step: UndoStep): boolean => isWrite(step) && !skipped.has(step);
   const staysDeleted = (step: UndoStep): boolean =>
-    !isWritten(step) && (step.live === undefined || step.isAnew === true);
+    !isWritten(step) && (step.live === undefined || step.isRecreated === true);
 
   /** Returns whether an owner exists after the undo, or `undefined` if that is unknown. */
-  const exists = (owner: Owner, { prefix }: KubernetesObject): boolean | undefined => {
+  const exists = (owner: ObjectOwner, { prefix }: KubernetesObject): boolean | undefined => {
     const step = stepOf(owner);
     if (step !== undefined) return !staysDeleted(step) && (step.object!.uid ?? owner.uid) === owner.uid;
     const liveOwner = owner.keys.map((key) => others.live.get(key)).find(Boolean);
@@ -88,7 +88,7 @@ export function withOwnership(steps: readonly UndoStep[], others: OtherOwners): 
     const mayLackOwner = objects.some((step) => staysDeleted(step) && mayOwn(step));
     for (const step of objects) {
       if (skipped.has(step) || !(isWrite(step) || step.action === "rerun")) continue;
-      const risksLiveObject = mayLackOwner && step.object!.isEncrypted && step.live && step.isChosen !== true;
+      const risksLiveObject = mayLackOwner && step.object!.isEncrypted && step.live && step.isForced !== true;
       if (isManaged(step)) skipped.set(step, "managed");
       else if (isWrite(step) && (risksLiveObject || isOrphan(step))) skipped.set(step, "orphan");
     }

@@ -1,9 +1,9 @@
 import { prefix } from "@quorate/client";
 import { parseMoment } from "../past/as-of";
-import { pinnedMoment, planName, planNamed } from "./plan-name";
+import { pinnedMoment, planName, parsePlanName } from "./plan-name";
 
 const NOW = Date.UTC(2026, 0, 31, 13);
-const facts = { source: "history", pastRevision: 5, plannedAt: 9, isUnseen: true } as const;
+const facts = { source: "history", pastRevision: 5, plannedAt: 9, isUnreviewed: true } as const;
 const request = {
   ...{ range: prefix("config/"), namespace: undefined, moment: parseMoment("10m", NOW) },
   ...{ replaced: [], rerun: [], clusterId: 1n },
@@ -13,7 +13,7 @@ const name = planName(facts, request);
 describe("the name of a plan", () => {
   it("tells its revisions when the same age is given later", () => {
     const moment = pinnedMoment(parseMoment("10 minutes ago", NOW + 5000), name);
-    expect([moment, planNamed(name, { ...request, moment })]).toEqual([request.moment, facts]);
+    expect([moment, parsePlanName(name, { ...request, moment })]).toEqual([request.moment, facts]);
   });
 
   it.each([
@@ -23,11 +23,11 @@ describe("the name of a plan", () => {
     ["--rerun", { rerun: ["config/a"] }],
     ["--replace", { replaced: ["config/a"] }],
   ])("is refused with another %s", (_, change) =>
-    expect(() => planNamed(name, { ...request, ...change })).toThrow("That plan was made for other keys"),
+    expect(() => parsePlanName(name, { ...request, ...change })).toThrow("That plan was made for other keys"),
   );
 
   it("is refused with a checksum that leaves the cluster out", () => {
     const moment = parseMoment("2026-01-31T12:00:00Z", NOW);
-    expect(() => planNamed("history-5-9-a079", { ...request, moment })).toThrow("leave --plan out");
+    expect(() => parsePlanName("history-5-9-a079", { ...request, moment })).toThrow("leave --plan out");
   });
 });

@@ -10,11 +10,11 @@ export interface PlanIdentity {
   readonly pastRevision: number;
   readonly plannedAt: number;
   /** True for a plan that leaves uncertain keys alone. It must still do so after an interruption. */
-  readonly isUnseen: boolean;
+  readonly isUnreviewed: boolean;
 }
 
 /** The arguments that must be the same when a plan is carried out. */
-export interface PlanRequest {
+export interface UndoPlanRequest {
   readonly range: KeyRange;
   readonly namespace: string | undefined;
   readonly moment: Moment;
@@ -27,8 +27,8 @@ const PLAN_NAME =
   /^(?<source>history|backups|snapshot)-(?<past>[1-9]\d{0,15})-(?<plannedAt>[1-9]\d{0,15})-(?<checksum>[0-9a-f]{4})(?:-(?<time>\d{1,15}))?(?<unseen>-unseen)?$/;
 
 export function planName(
-  { source, pastRevision, plannedAt, isUnseen: isUnreviewed }: PlanIdentity,
-  request: PlanRequest,
+  { source, pastRevision, plannedAt, isUnreviewed }: PlanIdentity,
+  request: UndoPlanRequest,
 ): string {
   const { moment } = request;
   const instant = "age" in moment ? `-${moment.time}` : "";
@@ -50,7 +50,7 @@ export function pinnedMoment(moment: Moment, name: string | undefined): Moment {
  *
  * @throws {CommandError} The plan was made for another request.
  */
-export function planNamed(name: string, request: PlanRequest): PlanIdentity {
+export function parsePlanName(name: string, request: UndoPlanRequest): PlanIdentity {
   const { source, past, plannedAt, checksum, unseen } = planNameParts(name);
   if (checksum !== checksumOf(request))
     throw usageError(
@@ -60,7 +60,7 @@ export function planNamed(name: string, request: PlanRequest): PlanIdentity {
     source: source as PlanIdentity["source"],
     pastRevision: Number(past),
     plannedAt: Number(plannedAt),
-    isUnseen: unseen !== undefined,
+    isUnreviewed: unseen !== undefined,
   };
 }
 
@@ -71,7 +71,7 @@ function planNameParts(name: string): Readonly<Record<string, string | undefined
   return parts;
 }
 
-function checksumOf({ range, namespace, moment, replaced, rerun, clusterId }: PlanRequest): string {
+function checksumOf({ range, namespace, moment, replaced, rerun, clusterId }: UndoPlanRequest): string {
   const fields = [
     [...range.start],
     range.end && [...range.end],

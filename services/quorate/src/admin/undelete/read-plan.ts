@@ -5,20 +5,20 @@ import { CALL_TIMEOUT_MS, forEachConcurrently, withRetries } from "../../connect
 import { CommandError } from "../../terminal/command-error";
 import { kubernetesObjectOf, type KubernetesObject } from "./kubernetes-objects";
 import { otherOwnerKeys } from "./ownership";
-import { currentHeader, isReadable, unless, versionAt, type KeySelection } from "../past/cluster-reads";
+import { currentHeader, isReadable, ignoreErrorCode, versionAt, type KeySelection } from "../past/cluster-reads";
 import type { PastKeys } from "../past/past-keys";
-import { encryptionKeyUsageId, planUndo, type LiveObject, type Surroundings, type UndoPlan } from "./undo-plan";
+import { encryptionKeyUsageId, planUndo, type LiveObject, type UndoContext, type UndoPlan } from "./undo-plan";
 import { isWrite, stepFor, type KeyVersions, type UndoRequest, type UndoStep } from "./undo-step";
 import type { ValueSpool } from "./value-spool";
 
-export interface PlanReading extends UndoRequest {
+export interface PlanReadRequest extends UndoRequest {
   readonly selection: KeySelection;
   /** The `plannedAt` revision of an earlier plan that the user has reviewed. */
   readonly earlierPlanAt: number | undefined;
 }
 
 /** An undo plan, with what was learned while the past and the live keys were compared. */
-export interface ReadPlan extends UndoPlan {
+export interface DetailedUndoPlan extends UndoPlan {
   /** The revision to which the keys go back. */
   readonly pastRevision: number;
   /** True if later revisions may also be from before the given time. */
@@ -41,7 +41,7 @@ export interface ReadPlan extends UndoPlan {
 
 /** The limits of one undo. Its keys stay in memory until they are written, and their values in a {@link ValueSpool}. */
 export const UNDO_LIMITS = { keys: 100_000, bytes: 512 * 1024 * 1024 };
-export const DELETIONS_READ = { limit: UNDO_LIMITS.keys, timeoutMs: 300_000, keysOnly: true };
+export const DELETION_SEARCH_OPTIONS = { limit: UNDO_LIMITS.keys, timeoutMs: 300_000, keysOnly: true };
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "timeToLive" | "deletedKeys">;
 
@@ -52,10 +52,10 @@ type Client = Pick<QuorateClient, "get" | "range" | "pages" | "timeToLive" | "de
  */
 export async function readPlan(
   past: PastKeys,
-  request: PlanReading,
+  request: PlanReadRequest,
   client: Client,
   spool: ValueSpool,
-): Promise<ReadPlan> {
+): Promise<DetailedUndoPlan> {
   const { selection, earlierPlanAt, onlyMissing } = request;
   const steps: UndoStep[] = [];
   const resumed: UndoStep[] = [];
@@ -81,11 +81,11 @@ export async function readPlan(
     }
     pastRevision = page.revision;
     // A user who has reviewed the plan has accepted its revision.
-    const isAccepted = onlyMissing || (earlierPlanAt !== undefined && !request.isUnseen);
+    const isAccepted = onlyMissing || (earlierPlanAt !== undefined && !request.isUnreviewed);
     latestRevision = isAccepted ? pastRevision : (page.latestRevision ?? liveRevision);
     const common = {
       plannedAt: earlierPlanAt ?? liveRevision,
-      doubtUntil: latestRevision > pastRevision ? latestRevision : undefined,
+      uncertainUntil: latestRevision > pastRevision ? latestRevision : undefined,
     };
     const reads = page.keyValues.map(async (pastKeyValue): Promise<KeyVersions> => ({
       ...common,
@@ -99,7 +99,7 @@ export async function readPlan(
       const step = stepFor(versions, request);
       unmatched = unmatched.filter((start) => !versions.past.keyText.startsWith(start));
       if (versions.live !== undefined) counts.existing += 1;
-      const spooled = step && { ...step, past: spool.keep(step.past), live: step.live && spool.keep(step.live) };
+      const spooled = step && { ...step, past: spool.store(step.past), live: step.live && spool.store(step.live) };
       if (spooled !== undefined && spooled.writtenAt === undefined) {
         steps.push(spooled);
         counts.bytes += versions.past.value.length;
@@ -168,10 +168,10 @@ export async function firstVersionOf(
 async function readSurroundings(
   steps: readonly UndoStep[],
   client: Client,
-): Promise<Pick<Surroundings, "endedLeases" | "live" | "services" | "usedKeys">> {
+): Promise<Pick<UndoContext, "endedLeases" | "live" | "services" | "usedEncryptionKeys">> {
   const live = new Map<string, KeyValue | undefined>();
   await forEachConcurrently(otherOwnerKeys(steps), async (key) => {
-    await unless(
+    await ignoreErrorCode(
       "PERMISSION_DENIED",
       withRetries((options) => client.get(key, options)).then((keyValue) => live.set(key, keyValue)),
     );
@@ -180,7 +180,7 @@ async function readSurroundings(
   const usedKeys = new Set<string>();
   for (const [keyUse, [object]] of Map.groupBy(objects, encryptionKeyUsageId)) {
     if (keyUse === undefined) continue;
-    const users = await unless(
+    const users = await ignoreErrorCode(
       "PERMISSION_DENIED",
       liveObjects(object!, client, (other) => encryptionKeyUsageId(other) === keyUse, 1),
     );
@@ -188,12 +188,12 @@ async function readSurroundings(
   }
   const service = objects.find(({ path }) => path === "services/specs");
   const services = service
-    ? await unless(
+    ? await ignoreErrorCode(
         "PERMISSION_DENIED",
         liveObjects(service, client, () => true),
       )
     : [];
-  return { live, usedKeys, services, endedLeases: await endedLeases(steps, client) };
+  return { live, usedEncryptionKeys: usedKeys, services, endedLeases: await endedLeases(steps, client) };
 }
 
 /** Returns the last values of the deleted CronJobs. The history is read only if a missing CronJob may repeat a run. */
@@ -207,8 +207,8 @@ async function deletedCronJobs(
   );
   if (doubtful.length === 0) return new Map();
   const range = between(doubtful[0]!.past.key, successorOf(doubtful.at(-1)!.past.key));
-  const read = client.deletedKeys(range, { ...DELETIONS_READ, keysOnly: false, after });
-  const keys = (await unless("PERMISSION_DENIED", read))?.keys ?? [];
+  const read = client.deletedKeys(range, { ...DELETION_SEARCH_OPTIONS, keysOnly: false, after });
+  const keys = (await ignoreErrorCode("PERMISSION_DENIED", read))?.keys ?? [];
   return new Map(
     keys.flatMap(({ previous }) => (previous ? [[previous.keyText, previous.value] as const] : [])),
   );
@@ -276,7 +276,7 @@ async function deletedAfter(
 ): Promise<ReadonlySet<string> | undefined> {
   if (!(await isReadable(revision, selection, client))) return undefined;
   const { keys, more, compactRevision } = await client.deletedKeys(selection.range, {
-    ...DELETIONS_READ,
+    ...DELETION_SEARCH_OPTIONS,
     after: revision,
   });
   return more || compactRevision > revision ? undefined : new Set(keys.map(({ key }) => binaryString(key)));

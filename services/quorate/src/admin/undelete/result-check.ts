@@ -5,7 +5,7 @@ import { forEachConcurrently, withRetries } from "../../connection/retries";
 import { textLine } from "../../output/output-format";
 import { CommandError } from "../../terminal/command-error";
 import { kubernetesObjectOf } from "./kubernetes-objects";
-import { isWrite, keysText, type UndoStep } from "./undo-step";
+import { isWrite, keyCountText, type UndoStep } from "./undo-step";
 
 /** The garbage collector and most controllers act within this many milliseconds. */
 const SETTLE_MS = 5000;
@@ -46,6 +46,6 @@ export async function checkResult(
   });
   for (const loss of losses.sort()) process.stderr.write(textLine(loss));
   if (losses.length > 0)
-    throw new CommandError(`Kubernetes didn't keep ${keysText(losses.length)}. ${REMEDY}`);
+    throw new CommandError(`Kubernetes didn't keep ${keyCountText(losses.length)}. ${REMEDY}`);
   process.stderr.write(textLine("All are still there."));
 }

@@ -1,4 +1,4 @@
-import { repeatedCommand } from "../../terminal/repeated-command";
+import { rewriteCommandLine } from "../../terminal/repeated-command";
 
 /** The flags that choose what an undo reads and writes. They would be wrong for the command that reverts it. */
 const DROPPED_FLAGS = ["--as-of", "--plan", "--history", "--cluster-of", "--rerun", "--confirm"];
@@ -8,8 +8,8 @@ const DROPPED_FLAGS = ["--as-of", "--plan", "--history", "--cluster-of", "--reru
  *
  * @param args The arguments of the undo, without the program.
  */
-export function takeBackCommand(args: readonly string[], revision: number, isFromSnapshot = false): string {
-  return repeatedCommand(
+export function revertUndoCommand(args: readonly string[], revision: number, isFromSnapshot = false): string {
+  return rewriteCommandLine(
     args,
     [...DROPPED_FLAGS, ...(isFromSnapshot ? ["--from"] : [])],
     ["--as-of", `${revision}`, "--yes"],

@@ -8,7 +8,7 @@ import { keyValueJson } from "../../output/kv-json";
 import {
   fieldLines,
   renderInChunks,
-  jsonLineParts,
+  jsonLineChunks,
   table,
   textLine,
   textLines,
@@ -18,9 +18,9 @@ import {
 } from "../../output/output-format";
 import { timeCell, timeJson } from "../../output/revision-times";
 import type { PastKeys } from "../past/past-keys";
-import type { ReadPlan } from "./read-plan";
+import type { DetailedUndoPlan } from "./read-plan";
 import { confirmationsOf } from "./undo-plan";
-import { isWrite, keysText, listKeyNames, withValue, type UndoAction, type UndoStep } from "./undo-step";
+import { isWrite, keyCountText, listKeyNames, withValue, type UndoAction, type UndoStep } from "./undo-step";
 
 export interface PlanView {
   readonly format: OutputFormat;
@@ -48,13 +48,13 @@ const SKIP_TEXTS: Readonly<Partial<Record<UndoAction, string>>> = {
 };
 
 export function renderPlan(
-  { pastRevision, steps, hazards }: Pick<ReadPlan, "pastRevision" | "steps" | "hazards">,
+  { pastRevision, steps, hazards }: Pick<DetailedUndoPlan, "pastRevision" | "steps" | "hazards">,
   view: PlanView,
 ): Iterable<Uint8Array> {
   const { name, deletions } = view;
   const isList = name === undefined;
   // Recreated objects are listed last, apart from the others.
-  const sortGroup = ({ isAnew, object }: UndoStep): number => Number(isAnew === true && object !== undefined);
+  const sortGroup = ({ isRecreated: isAnew, object }: UndoStep): number => Number(isAnew === true && object !== undefined);
   const rows = isList ? steps.filter(isWrite) : steps.toSorted((a, b) => sortGroup(a) - sortGroup(b));
   const deletionOf = ({ past }: UndoStep) =>
     deletions?.get(binaryString(past.key)) ?? { revision: pastRevision, time: undefined };
@@ -66,16 +66,16 @@ export function renderPlan(
       return renderInChunks(rows, (step) => textLine(`${labelOf(step)} ${step.past.keyText}`));
     case "json":
       return isList
-        ? jsonLineParts({ confirm }, "deleted", rows, (step) => ({
+        ? jsonLineChunks({ confirm }, "deleted", rows, (step) => ({
             revision: deletionOf(step).revision,
             prev_kv: keyValueJson(redactedKeyValue(step, view)),
             ...hiddenJson(step, view),
             ...timeJson(deletionOf(step).time),
           }))
-        : jsonLineParts({ plan: name, revision: pastRevision, confirm }, "keys", rows, (step) => ({
+        : jsonLineChunks({ plan: name, revision: pastRevision, confirm }, "keys", rows, (step) => ({
             action: labelOf(step),
             kv: keyValueJson(redactedKeyValue(step, view)),
-            ...(step.isAnew === true && { created_anew: true }),
+            ...(step.isRecreated === true && { created_anew: true }),
             ...(step.isUncertain === true && { uncertain: true }),
             ...hiddenJson(step, view),
             ...differencesJsonOf(step, view),
@@ -91,7 +91,7 @@ export function renderPlan(
       const cells = rows.map((step) => [
         [
           labelOf(step),
-          ...(step.isAnew ? ["(created anew)"] : []),
+          ...(step.isRecreated ? ["(created anew)"] : []),
           ...(step.isUncertain ? ["(uncertain)"] : []),
         ],
         step.past.keyText,
@@ -156,20 +156,20 @@ function differencesJsonOf(step: UndoStep, view: PlanView): JsonObject {
   return comparison === undefined ? {} : differencesJson(comparison);
 }
 
-export function planSummaryLines(plan: ReadPlan, { source }: PastKeys, { name }: PlanView): string[] {
+export function planSummaryLines(plan: DetailedUndoPlan, { source }: PastKeys, { name }: PlanView): string[] {
   const { pastRevision, isInexact, steps, unchanged, newer, missesDeletions } = plan;
   const stepsWith = (action: UndoAction): UndoStep[] => steps.filter((step) => step.action === action);
   const summaryLine = (chosen: readonly UndoStep[], text: string): string[] =>
-    chosen.length === 0 ? [] : [`${keysText(chosen.length)} ${text} (${listKeyNames(chosen)})`];
+    chosen.length === 0 ? [] : [`${keyCountText(chosen.length)} ${text} (${listKeyNames(chosen)})`];
   const creates = stepsWith("create");
   const overwrites = stepsWith("overwrite");
   const writes = [...creates, ...overwrites];
-  const recreated = overwrites.filter(({ isAnew }) => isAnew);
+  const recreated = overwrites.filter(({ isRecreated: isAnew }) => isAnew);
   const beingDeleted = writes.filter(({ object }) => object?.isBeingDeleted);
   const lines = Object.entries(SKIP_TEXTS).flatMap(([action, text]) => summaryLine(stepsWith(action as UndoAction), text));
   if (name !== undefined)
     lines.unshift(
-      `Back to revision ${pastRevision}, from the ${source}: ${keysText(creates.length)} to create, ${overwrites.length} to overwrite, ${unchanged} unchanged.`,
+      `Back to revision ${pastRevision}, from the ${source}: ${keyCountText(creates.length)} to create, ${overwrites.length} to overwrite, ${unchanged} unchanged.`,
     );
   else if (source === "backups")
     lines.unshift(
@@ -177,7 +177,7 @@ export function planSummaryLines(plan: ReadPlan, { source }: PastKeys, { name }:
     );
   if (recreated.length > 0)
     lines.push(
-      `To be overwritten although they were created anew: ${keysText(recreated.length)} (${listKeyNames(recreated)}).`,
+      `To be overwritten although they were created anew: ${keyCountText(recreated.length)} (${listKeyNames(recreated)}).`,
     );
   if (recreated.some(({ object }) => object))
     lines.push("Kubernetes will delete what belongs to the new objects, such as the volume of a claim.");
@@ -207,6 +207,6 @@ export function planSummaryLines(plan: ReadPlan, { source }: PastKeys, { name }:
     ...(missesDeletions && creates.length > 0
       ? ["The history was compacted after the plan, so keys that were deleted since then come back too."]
       : []),
-    ...(newer > 0 ? [`${keysText(newer)} didn't exist then, and won't be deleted.`] : []),
+    ...(newer > 0 ? [`${keyCountText(newer)} didn't exist then, and won't be deleted.`] : []),
   ];
 }

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { kubernetesObjectOf } from "./kubernetes-objects";
 import { otherOwnerKeys } from "./ownership";
 import { describeObjectLoss } from "./result-check";
-import { isMissed, encryptionKeyUsageId, planUndo, unconfirmed, type Surroundings, type UndoPlan } from "./undo-plan";
+import { isNotRestored, encryptionKeyUsageId, planUndo, unconfirmedHazards, type UndoContext, type UndoPlan } from "./undo-plan";
 import { isWrite, stepFor, type KeyVersions, type UndoRequest, type UndoStep } from "./undo-step";
 
 const PAST_REVISION = 10;
@@ -51,7 +51,7 @@ function stored(path: string, fields: Fields = {}): KeyValue {
   return new KeyValue({ key, value: Buffer.from(value), createRevision, modRevision, version, lease });
 }
 
-type Options = Partial<UndoRequest & Surroundings & Omit<KeyVersions, "past" | "live">>;
+type Options = Partial<UndoRequest & UndoContext & Omit<KeyVersions, "past" | "live">>;
 
 function planOf(past: readonly KeyValue[], live: readonly KeyValue[] = [], options: Options = {}): UndoPlan {
   const request = {
@@ -59,7 +59,7 @@ function planOf(past: readonly KeyValue[], live: readonly KeyValue[] = [], optio
     kubernetesPrefix: undefined,
     replaced: [],
     rerun: [],
-    isUnseen: false,
+    isUnreviewed: false,
     time: NOW,
     ...options,
   };
@@ -78,7 +78,7 @@ function planOf(past: readonly KeyValue[], live: readonly KeyValue[] = [], optio
     endedLeases: new Set([0x2an]),
     deletedCronJobs: new Map<string, Uint8Array>(),
     services: objects.filter(({ keyText }) => keyText.includes("/services/specs/")),
-    usedKeys: new Set(objects.flatMap(({ object }) => encryptionKeyUsageId(object) ?? [])),
+    usedEncryptionKeys: new Set(objects.flatMap(({ object }) => encryptionKeyUsageId(object) ?? [])),
     ...options,
     live: new Map([...otherOwnerKeys(steps)].map((key) => [key, liveAt(key)])),
   };
@@ -91,7 +91,7 @@ const actionsOf = (...given: Parameters<typeof planOf>): string[] =>
 const stagesOf = ({ order }: UndoPlan): string[][] =>
   order.stages.map((stage) => stage.map((transaction) => transaction.map(nameOf).join(" ")));
 const hazardsOf = (...given: Parameters<typeof planOf>): string[] =>
-  unconfirmed(planOf(...given)).map(({ confirmation }) => confirmation);
+  unconfirmedHazards(planOf(...given)).map(({ confirmation }) => confirmation);
 
 const NAMESPACE = stored("namespaces/shop");
 const WEB = [
@@ -125,7 +125,7 @@ describe("an undo rewinds no work:", () => {
         expect(written.map(({ spec, status }) => ({ spec, status }))).toEqual(
           isWanted ? [{ spec: then.spec, status: now.status }] : [],
         );
-        expect(steps.filter(isMissed)).toEqual([]);
+        expect(steps.filter(isNotRestored)).toEqual([]);
       }),
       { numRuns: 300 },
     );
@@ -328,10 +328,10 @@ describe("--yes alone is not enough", () => {
 
   it("and each confirmation lifts only its own refusal", () => {
     const plan = planOf([...DATABASE, stored("secrets/shop/s", SEALED)]);
-    expect(unconfirmed(plan, ["controllers-stopped"]).map(({ confirmation }) => confirmation)).toEqual([
+    expect(unconfirmedHazards(plan, ["controllers-stopped"]).map(({ confirmation }) => confirmation)).toEqual([
       "encryption-key",
     ]);
-    expect(unconfirmed(plan, ["controllers-stopped", "encryption-key"])).toEqual([]);
+    expect(unconfirmedHazards(plan, ["controllers-stopped", "encryption-key"])).toEqual([]);
   });
 });
 
@@ -385,7 +385,7 @@ describe("an object of Kubernetes is left alone", () => {
     ];
     expect(
       planOf(past, live)
-        .steps.filter(isMissed)
+        .steps.filter(isNotRestored)
         .map(({ action }) => action),
     ).toEqual(["anew", "orphan", "orphan", "orphan"]);
     expect(actionsOf(past, live, { replaced: ["/registry/statefulsets/"] })).toEqual([
@@ -483,7 +483,7 @@ describe("any key", () => {
       stored("plain/after", { modRevision: 13, version: 2 }),
       stored("plain/near", { modRevision: 11, version: 2 }),
     ];
-    const actions = (isUnseen: boolean) => actionsOf(past, live, { doubtUntil: 12, isUnseen });
+    const actions = (isUnseen: boolean) => actionsOf(past, live, { uncertainUntil: 12, isUnreviewed: isUnseen });
     expect([actions(true), actions(false)]).toEqual([
       ["overwrite", "uncertain"],
       ["overwrite", "overwrite"],
@@ -495,7 +495,7 @@ describe("any key", () => {
       stored("plain/key", { value: "v", lease: 0x2an }),
       stored("events/shop/e", { lease: 0x2an }),
     ];
-    expect(planOf(past).steps.map((step) => [step.action, isMissed(step)])).toEqual([
+    expect(planOf(past).steps.map((step) => [step.action, isNotRestored(step)])).toEqual([
       ["leased", true],
       ["leased", false],
     ]);

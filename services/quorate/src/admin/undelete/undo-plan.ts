@@ -26,7 +26,7 @@ export interface LiveObject {
 }
 
 /** The state of the cluster, apart from the undo's own keys, that the planner needs. */
-export interface Surroundings extends OtherOwners {
+export interface UndoContext extends OtherOwners {
   readonly endedLeases: ReadonlySet<bigint>;
   /** The uncertain steps whose keys still had their old values at the last revision that may be from before the given time. */
   readonly proven: ReadonlySet<UndoStep>;
@@ -35,7 +35,7 @@ export interface Surroundings extends OtherOwners {
   /** The live Services of all namespaces, if a step writes a Service. `undefined` if the user may not read them. */
   readonly services: readonly LiveObject[] | undefined;
   /** The encryption keys that live objects use, as {@link encryptionKeyUsageId} names them. */
-  readonly usedKeys: ReadonlySet<string>;
+  readonly usedEncryptionKeys: ReadonlySet<string>;
 }
 
 export interface UndoPlan {
@@ -53,7 +53,7 @@ const UNSAFE_TEXTS: Readonly<Record<keyof WriteOrder["unsafe"], string>> = {
 
 export function planUndo(
   differing: readonly UndoStep[],
-  context: Surroundings,
+  context: UndoContext,
   request: UndoRequest,
 ): UndoPlan {
   const certain = differing.map((step): UndoStep => {
@@ -61,7 +61,7 @@ export function planUndo(
     const deleted = step.action === "rerun" ? context.deletedCronJobs.get(step.past.keyText) : undefined;
     const continuesSchedule = deleted !== undefined && !mayRepeatRun(step.past.value, request.time, deleted);
     const certainAction = continuesSchedule ? "create" : step.action;
-    const action = isUncertain && request.isUnseen ? "uncertain" : certainAction;
+    const action = isUncertain && request.isUnreviewed ? "uncertain" : certainAction;
     return withEndedLeases({ ...step, action, isUncertain }, context.endedLeases);
   });
   const steps = withOwnership(certain, context);
@@ -80,12 +80,12 @@ export function confirmationsOf(hazards: readonly Hazard[]): Confirmation[] {
 }
 
 /** Returns the hazards that the user hasn't confirmed, and that therefore block the writes. */
-export function unconfirmed({ hazards }: UndoPlan, confirmed: readonly string[] = []): Hazard[] {
+export function unconfirmedHazards({ hazards }: UndoPlan, confirmed: readonly string[] = []): Hazard[] {
   return hazards.filter(({ confirmation }) => !confirmed.includes(confirmation));
 }
 
 /** Returns true for a key that the user requested but that isn't restored. Objects that controllers recreate and expired events don't count. */
-export function isMissed(step: UndoStep): boolean {
+export function isNotRestored(step: UndoStep): boolean {
   return !isWrite(step) && step.action !== "managed" && step.object?.path !== "events";
 }
 
@@ -108,7 +108,7 @@ function orderHazards({ unsafe }: WriteOrder): Hazard[] {
 
 function addressHazards(
   writes: readonly UndoStep[],
-  { services, pastRevision, restored }: Surroundings,
+  { services, pastRevision, restored }: UndoContext,
 ): Hazard[] {
   const serviceWrites = writes.filter(({ object }) => object!.path === "services/specs");
   const written = new Set(serviceWrites.map(({ past }) => past.keyText));
@@ -138,7 +138,7 @@ function addressHazards(
   return texts.map((text) => ({ confirmation: "address-conflict", text }));
 }
 
-function encryptionKeyHazards(writes: readonly UndoStep[], { usedKeys }: Surroundings): Hazard[] {
+function encryptionKeyHazards(writes: readonly UndoStep[], { usedEncryptionKeys: usedKeys }: UndoContext): Hazard[] {
   const unused = writes.filter(({ object }) => object!.encryptionKey && !usedKeys.has(encryptionKeyUsageId(object)!));
   return [...Map.groupBy(unused, ({ object }) => encryptionKeyUsageId(object)).values()].map((steps) => {
     const { path, encryptionKey } = steps[0]!.object!;

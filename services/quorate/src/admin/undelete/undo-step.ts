@@ -40,9 +40,9 @@ export interface UndoStep {
   readonly object?: KubernetesObject | undefined;
   readonly liveObject?: KubernetesObject | undefined;
   /** The key was deleted and created again. */
-  readonly isAnew?: boolean;
+  readonly isRecreated?: boolean;
   /** True if the user has selected the key with `--replace`. */
-  readonly isChosen?: boolean;
+  readonly isForced?: boolean;
   /** `past` may have been replaced before the given time. */
   readonly isUncertain?: boolean;
   /** "optional": the key is restored even if its lease has expired. "ended": it has expired, so the key is written without a lease. */
@@ -61,7 +61,7 @@ export interface UndoRequest {
   readonly replaced: readonly string[];
   readonly rerun: readonly string[];
   /** True if the plan is carried out without a dry run, so that nobody has accepted an inexact time. */
-  readonly isUnseen: boolean;
+  readonly isUnreviewed: boolean;
   /** The current time, in milliseconds since 1970. */
   readonly time: number;
 }
@@ -78,7 +78,7 @@ export interface KeyVersions {
   /** True if the key was deleted after the plan, also if it was missing at the plan and written in between. */
   readonly wasDeletedLater?: boolean;
   /** The revisions up to this one may be from before the given time. */
-  readonly doubtUntil?: number | undefined;
+  readonly uncertainUntil?: number | undefined;
 }
 
 /** The resources that have no status, and so can be overwritten even if they are encrypted. */
@@ -88,10 +88,10 @@ const LISTED_KEYS_MAX = 10;
 
 /** Decides what an undo does with one key. Returns no step if the key still has its old value, and a step with `writtenAt` if an interrupted attempt at the same plan has written it. */
 export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep | undefined {
-  const { past, live, plannedAt, planned, doubtUntil: uncertainUntil } = versions;
+  const { past, live, plannedAt, planned, uncertainUntil } = versions;
   if (
     live !== undefined &&
-    (request.onlyMissing || (live.modRevision <= plannedAt && isAsBefore(live, past)))
+    (request.onlyMissing || (live.modRevision <= plannedAt && hasSameContent(live, past)))
   )
     return undefined;
   const object = kubernetesObjectOf(past, request.kubernetesPrefix);
@@ -101,18 +101,18 @@ export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep |
       request.onlyMissing && object === undefined && !isLockKey(past) ? "optional" : undefined;
     return { ...common, action: actionForMissing(versions, object, request), leaseNeed };
   }
-  const changedAfterPlan = live.modRevision > plannedAt && !(object && planned && isAsBefore(live, planned, object));
+  const changedAfterPlan = live.modRevision > plannedAt && !(object && planned && hasSameContent(live, planned, object));
   const isRecreated = object
-    ? isCreatedAnew(object, past, live, versions.first)
+    ? isRecreatedObject(object, past, live, versions.first)
     : live.createRevision !== past.createRevision;
   // A restored object may have been changed by its controller since, so its last revision is not that of the undo.
   const writtenAt = object ? Math.max(live.createRevision, plannedAt + 1) : live.modRevision;
-  if (isAsBefore(live, past, object)) return changedAfterPlan ? { ...common, action: "create", writtenAt } : undefined;
+  if (hasSameContent(live, past, object)) return changedAfterPlan ? { ...common, action: "create", writtenAt } : undefined;
   if (object && !isRecreated && live.createRevision > plannedAt) return { ...common, action: "create", writtenAt };
 
   const liveObject = object && kubernetesObjectOf(live, object.prefix);
   const isForced = request.replaced.some((start) => past.keyText.startsWith(start));
-  const step = (action: UndoAction): UndoStep => ({ ...common, action, liveObject, isAnew: isRecreated, isChosen: isForced });
+  const step = (action: UndoAction): UndoStep => ({ ...common, action, liveObject, isRecreated, isForced });
   if (liveObject && (ALWAYS_MANAGED.includes(liveObject.path) || liveObject.listsPods))
     return step("managed");
   // The plan never meant to write this object, so its later changes don't matter.
@@ -149,7 +149,7 @@ function wouldRerun(
 }
 
 /** Returns the version that overwrites the live key, or `undefined` if the live status can't be kept. */
-export function restoredVersion({ past, live, object, liveObject, isAnew: isRecreated }: UndoStep): KeyValue | undefined {
+export function restoredVersion({ past, live, object, liveObject, isRecreated }: UndoStep): KeyValue | undefined {
   if (object === undefined || isRecreated === true || WITHOUT_STATUS.includes(object.path)) return past;
   // The phase Terminating goes with the `deletionTimestamp`. Kept without it, that phase would block the namespace for ever.
   if (object.path === "namespaces" && liveObject?.isBeingDeleted === true) return past;
@@ -169,7 +169,7 @@ export function withValue(
  *
  * @param object Set for a Kubernetes object, whose status is then ignored.
  */
-export function isAsBefore(live: KeyValue, past: KeyValue, object?: KubernetesObject): boolean {
+export function hasSameContent(live: KeyValue, past: KeyValue, object?: KubernetesObject): boolean {
   if (live.lease !== past.lease) return false;
   return (
     equalBytes(live.value, past.value) || (object !== undefined && differOnlyInStatus(live.value, past.value))
@@ -181,7 +181,7 @@ export function isAsBefore(live: KeyValue, past: KeyValue, object?: KubernetesOb
  *
  * @param first The first value of `live`; `undefined` if it is unknown.
  */
-export function isCreatedAnew(
+export function isRecreatedObject(
   { uid, prefix }: KubernetesObject,
   past: KeyValue,
   live: KeyValue,
@@ -224,7 +224,7 @@ export function isWrite({ action }: UndoStep): boolean {
   return action === "create" || action === "overwrite";
 }
 
-export function keysText(keys: number): string {
+export function keyCountText(keys: number): string {
   return keys === 1 ? "1 key" : `${keys} keys`;
 }
 

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { compare, KeyValue, QuorateError, type QuorateClient } from "@quorate/client";
 import { kubernetesObjectOf } from "./kubernetes-objects";
 import type { UndoStep } from "./undo-step";
-import { carryOut } from "./undo-writes";
+import { writeUndo } from "./undo-writes";
 import { writeOrder } from "./write-order";
 
 const keyValue = (
@@ -67,7 +67,7 @@ function cluster(steps: readonly UndoStep[], { keysMax = 128, losesAnswer: loses
   } as unknown as QuorateClient;
   const run = async () =>
     Object.fromEntries(
-      (await carryOut(writeOrder(steps), client)).map(({ past, action }) => [past.keyText, action]),
+      (await writeUndo(writeOrder(steps), client)).map(({ past, action }) => [past.keyText, action]),
     );
   return { stored, transactions, run };
 }

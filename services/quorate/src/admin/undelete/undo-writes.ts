@@ -9,8 +9,8 @@ import { compare, operation, QuorateError, type KeyValue, type QuorateClient } f
 import { forEachConcurrently, withRetries } from "../../connection/retries";
 import { endedLeases, firstVersionOf } from "./read-plan";
 import {
-  isAsBefore,
-  isCreatedAnew,
+  hasSameContent,
+  isRecreatedObject,
   isWrite,
   restoredVersion,
   withEndedLeases,
@@ -30,7 +30,7 @@ type Client = Pick<QuorateClient, "txn" | "get" | "timeToLive">;
  * @param progress Called after each transaction, with its number of keys.
  * @returns The steps, each with what was really done.
  */
-export async function carryOut(
+export async function writeUndo(
   order: WriteOrder,
   client: Client,
   progress?: (keys: number) => void,
@@ -150,7 +150,7 @@ class UndoWriter {
       const hasOldValue = current !== undefined && equalBytes(current.value, step.past.value);
       const isWritten =
         current !== undefined &&
-        (isAsBefore(current, step.past, step.object) ||
+        (hasSameContent(current, step.past, step.object) ||
           (step.leaseNeed === "ended" && hasOldValue) ||
           (isSame && step.action === "create"));
       this.done.push(
@@ -166,7 +166,7 @@ class UndoWriter {
 
   /** Updates a step if only the live object's status has changed, and returns true if it did. The status of a failing workload changes all the time, and that must not block its undo. */
   #tryRefreshStatus(step: UndoStep, current: KeyValue): boolean {
-    if (step.object === undefined || step.live === undefined || !isAsBefore(current, step.live, step.object))
+    if (step.object === undefined || step.live === undefined || !hasSameContent(current, step.live, step.object))
       return false;
     const past = restoredVersion({ ...step, live: current });
     if (past !== undefined) this.#refreshed.set(step, { ...step, past, live: current });
@@ -176,7 +176,7 @@ class UndoWriter {
   async #isSameObject({ past, object }: UndoStep, current: KeyValue): Promise<boolean> {
     return (
       object !== undefined &&
-      !isCreatedAnew(object, past, current, await firstVersionOf(current, this.client))
+      !isRecreatedObject(object, past, current, await firstVersionOf(current, this.client))
     );
   }
 }

@@ -6,7 +6,7 @@ import { keyRange, type KeyFlags } from "../../client/range-flags";
 import type { OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLine } from "../../output/output-format";
-import { printParts } from "../../output/print-parts";
+import { printChunks } from "../../output/print-parts";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { ProgressLine } from "../../terminal/progress-line";
@@ -19,19 +19,19 @@ import { backupPages } from "../past/backup-pages";
 import { findBackupsToRead } from "../past/find-backups";
 import { lastDeletion } from "./last-deletion";
 import { requireWritableKeys } from "./long-keys";
-import { namespaceWarnings, type Namespace } from "./namespace-notes";
+import { namespaceWarnings, type KubernetesNamespace } from "./namespace-notes";
 import { currentHeader, type KeySelection } from "../past/cluster-reads";
 import { pastKeys, type PastKeys } from "../past/past-keys";
-import { pinnedMoment, planName, planNamed, type PlanIdentity } from "./plan-name";
-import { readPlan, type ReadPlan } from "./read-plan";
+import { pinnedMoment, planName, parsePlanName, type PlanIdentity } from "./plan-name";
+import { readPlan, type DetailedUndoPlan } from "./read-plan";
 import { checkResult } from "./result-check";
 import { isSnapshotFile, Snapshot } from "../past/snapshot";
 import { requireOwnSnapshot } from "../past/snapshot-origin";
-import { takeBackCommand } from "./take-back";
+import { revertUndoCommand } from "./take-back";
 import { renderDifferences, renderPlan, planSummaryLines } from "./undo-output";
-import { confirmationsOf, isMissed, unconfirmed } from "./undo-plan";
-import { isWrite, keysText, listKeyNames, type UndoStep } from "./undo-step";
-import { carryOut } from "./undo-writes";
+import { confirmationsOf, isNotRestored, unconfirmedHazards } from "./undo-plan";
+import { isWrite, keyCountText, listKeyNames, type UndoStep } from "./undo-step";
+import { writeUndo } from "./undo-writes";
 import { ValueSpool } from "./value-spool";
 
 export interface UndoFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
@@ -49,12 +49,12 @@ export interface UndoFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> 
 interface PastSelection {
   readonly flags: UndoFlags;
   readonly selection: KeySelection;
-  readonly namespace: Namespace | undefined;
+  readonly namespace: KubernetesNamespace | undefined;
   readonly snapshot: Snapshot | undefined;
   /** The time or revision to go back to. `undefined`: only missing keys are restored. */
   readonly moment: Moment | undefined;
   /** The earlier plan that `--plan` names. */
-  readonly earlier: PlanIdentity | undefined;
+  readonly earlierPlan: PlanIdentity | undefined;
 }
 
 /** The user is told if a write takes longer than this, because its retries may take minutes. */
@@ -82,8 +82,8 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
       rerun,
       clusterId: (await currentHeader(selection, client)).clusterId,
     };
-    const earlierPlan = planRequest && flags.plan !== undefined ? planNamed(flags.plan, planRequest) : undefined;
-    const pastSelection = { flags, selection, namespace, snapshot, moment, earlier: earlierPlan };
+    const earlierPlan = planRequest && flags.plan !== undefined ? parsePlanName(flags.plan, planRequest) : undefined;
+    const pastSelection = { flags, selection, namespace, snapshot, moment, earlierPlan };
     const past = await readPast(pastSelection, client, cluster);
     const request = {
       selection,
@@ -92,17 +92,17 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
       kubernetesPrefix: namespace?.prefix,
       earlierPlanAt: earlierPlan?.plannedAt,
       onlyMissing: moment === undefined,
-      isUnseen: earlierPlan?.isUnseen ?? flags.yes === true,
+      isUnreviewed: earlierPlan?.isUnreviewed ?? flags.yes === true,
       time: Date.now(),
     };
     using spool = new ValueSpool();
     const plan = await readPlan(past, request, client, spool).catch(explainCompaction);
     requireMatches(plan, past, pastSelection);
     const isUnreviewed = plan.steps.some(({ action }) => action === "uncertain");
-    const name = planRequest && planName({ ...plan, source: past.source, isUnseen: isUnreviewed }, planRequest);
+    const name = planRequest && planName({ ...plan, source: past.source, isUnreviewed }, planRequest);
     const view = { format, showSecrets, name, deletions: past.deletions };
-    await printParts(renderPlan(plan, view));
-    if (format !== "json") await printParts(renderDifferences(plan.steps, view), process.stderr);
+    await printChunks(renderPlan(plan, view));
+    if (format !== "json") await printChunks(renderDifferences(plan.steps, view), process.stderr);
     const warnings = namespace ? await namespaceWarnings(namespace, plan.steps, client) : [];
     for (const line of [...past.warnings, ...planSummaryLines(plan, past, view), ...warnings]) printToStderr(line);
     if (flags.yes === true) await carryOutAndCheck(plan, past, name, flags, client);
@@ -111,7 +111,7 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
 }
 
 async function readPast(pastSelection: PastSelection, client: QuorateClient, cluster: string | undefined): Promise<PastKeys> {
-  const { flags, selection, snapshot, moment, earlier } = pastSelection;
+  const { flags, selection, snapshot, moment, earlierPlan: earlier } = pastSelection;
   const findBackups = (reason: string): Promise<BackupChoice> => findBackupsToRead(flags, cluster, reason);
   if (moment === undefined) {
     const after = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
@@ -129,7 +129,7 @@ async function readPast(pastSelection: PastSelection, client: QuorateClient, clu
   }
   if ("time" in moment) printToStderr(`Going back to ${timeText(moment.time)}.`);
   const request = {
-    moment: earlier?.source === "history" && !earlier.isUnseen ? { revision: earlier.pastRevision } : moment,
+    moment: earlier?.source === "history" && !earlier.isUnreviewed ? { revision: earlier.pastRevision } : moment,
     selection,
     hasBackups: flags.from !== undefined,
     needsBackups: earlier?.source === "backups" || (flags.clusterOf ?? flags.history) !== undefined,
@@ -143,7 +143,7 @@ async function readPast(pastSelection: PastSelection, client: QuorateClient, clu
  *
  * @throws {CommandError} A key, prefix or plan that the user has given matches nothing.
  */
-function requireMatches(plan: ReadPlan, past: PastKeys, { flags, namespace, earlier }: PastSelection): void {
+function requireMatches(plan: DetailedUndoPlan, past: PastKeys, { flags, namespace, earlierPlan: earlier }: PastSelection): void {
   const { pastRevision, steps, unchanged, unmatched } = plan;
   if (earlier !== undefined && pastRevision !== earlier.pastRevision)
     throw new CommandError(
@@ -162,7 +162,7 @@ function requireMatches(plan: ReadPlan, past: PastKeys, { flags, namespace, earl
 }
 
 /** Ends a dry run by printing the flags that carry the plan out. */
-function printNextSteps(plan: ReadPlan, past: PastKeys, name: string | undefined, flags: UndoFlags): void {
+function printNextSteps(plan: DetailedUndoPlan, past: PastKeys, name: string | undefined, flags: UndoFlags): void {
   const writes = plan.steps.filter(isWrite).length;
   const yesFlags = ["--yes", ...confirmFlags(plan, flags)].join(" ");
   for (const line of past.gaps) printToStderr(line);
@@ -170,15 +170,15 @@ function printNextSteps(plan: ReadPlan, past: PastKeys, name: string | undefined
   if (name === undefined)
     printToStderr(
       writes > 0
-        ? `${keysText(writes)} can come back. Add ${yesFlags} to write them.`
+        ? `${keyCountText(writes)} can come back. Add ${yesFlags} to write them.`
         : "No deleted key can come back.",
     );
   else if (writes > 0)
     printToStderr(`Keys that change from now on are left alone if you carry out this plan with: ${yesFlags} --plan ${name}`);
 }
 
-function confirmFlags(plan: ReadPlan, flags: UndoFlags): string[] {
-  return confirmationsOf(unconfirmed(plan, flags.confirm)).map((confirmation) => `--confirm ${confirmation}`);
+function confirmFlags(plan: DetailedUndoPlan, flags: UndoFlags): string[] {
+  return confirmationsOf(unconfirmedHazards(plan, flags.confirm)).map((confirmation) => `--confirm ${confirmation}`);
 }
 
 /**
@@ -187,13 +187,13 @@ function confirmFlags(plan: ReadPlan, flags: UndoFlags): string[] {
  * @throws {CommandError} An unconfirmed hazard blocks the writes, or not all requested keys were restored.
  */
 async function carryOutAndCheck(
-  plan: ReadPlan,
+  plan: DetailedUndoPlan,
   past: PastKeys,
   name: string | undefined,
   flags: UndoFlags,
   client: QuorateClient,
 ): Promise<void> {
-  const dangers = unconfirmed(plan, flags.confirm).map(({ text }) => `${text}.`);
+  const dangers = unconfirmedHazards(plan, flags.confirm).map(({ text }) => `${text}.`);
   if (dangers.length > 0)
     throw new CommandError([
       ...dangers,
@@ -208,17 +208,17 @@ async function carryOutAndCheck(
   if (writes.length > 0) printToStderr(`If this is interrupted, repeat it${retryHint || "."}`);
   if (name !== undefined && (writes.some(({ live }) => live) || plan.resumed.length > 0))
     printToStderr(
-      `To take this undo back: ${takeBackCommand(originalArgs(), plan.revisionBefore, past.source === "snapshot")}`,
+      `To take this undo back: ${revertUndoCommand(originalArgs(), plan.revisionBefore, past.source === "snapshot")}`,
     );
   if (writes.some(({ live }) => !live))
     printToStderr(
       `To take back the keys that it creates, delete them with ${writes.some(({ object }) => object) ? "kubectl delete" : "quorate del"}.`,
     );
   const done = [...plan.steps.filter((step) => !isWrite(step)), ...(await write(plan, retryHint, client))];
-  printToStderr(`${keysText(done.filter(isWrite).length)} came back.`);
+  printToStderr(`${keyCountText(done.filter(isWrite).length)} came back.`);
   await checkResult([...plan.resumed, ...done], client);
   // If nothing was restored and nothing was unchanged, even the keys that controllers manage count as failures.
-  const missed = plan.unchanged === 0 && !done.some(isWrite) ? done : done.filter(isMissed);
+  const missed = plan.unchanged === 0 && !done.some(isWrite) ? done : done.filter(isNotRestored);
   const failures = [
     ...[...Map.groupBy(missed, ({ action }) => action).values()].map(failureText),
     ...past.gaps,
@@ -233,7 +233,7 @@ async function carryOutAndCheck(
  */
 function failureText(steps: readonly UndoStep[]): string {
   const { action, past } = steps[0]!;
-  const keys = keysText(steps.length);
+  const keys = keyCountText(steps.length);
   if (action === "changed")
     return `Left alone ${keys} that changed after the plan, such as ${past.keyText}. For a new plan, run the command without --plan and --yes.`;
   const advice =
@@ -247,7 +247,7 @@ function failureText(steps: readonly UndoStep[]): string {
  * @param retryHint The text that names the flag for running the command again.
  * @throws {QuorateError} The cluster has failed, perhaps after some of the writes.
  */
-async function write({ order }: ReadPlan, retryHint: string, client: QuorateClient): Promise<UndoStep[]> {
+async function write({ order }: DetailedUndoPlan, retryHint: string, client: QuorateClient): Promise<UndoStep[]> {
   const slowWriteTimer = setTimeout(() => printToStderr("The cluster is slow to answer. Still trying ..."), SLOW_WRITE_MS);
   const line = new ProgressLine(process.stderr);
   const total = order.stages.flat(2).length;
@@ -256,7 +256,7 @@ async function write({ order }: ReadPlan, retryHint: string, client: QuorateClie
     line.add("written", keys, total);
   };
   try {
-    return await carryOut(order, client, progress).finally(() => line.end());
+    return await writeUndo(order, client, progress).finally(() => line.end());
   } catch (error) {
     const userHint =
       error instanceof QuorateError && error.code === "PERMISSION_DENIED"
@@ -269,7 +269,7 @@ async function write({ order }: ReadPlan, retryHint: string, client: QuorateClie
   }
 }
 
-function parseNamespace(key: Uint8Array | undefined, flags: UndoFlags): Namespace | undefined {
+function parseNamespace(key: Uint8Array | undefined, flags: UndoFlags): KubernetesNamespace | undefined {
   const { kubernetesNamespace: name } = flags;
   if (name === undefined) return undefined;
   if (!isNamespaceName(name)) throw usageError(`"${name}" is not the name of a Kubernetes namespace.`);
@@ -278,7 +278,7 @@ function parseNamespace(key: Uint8Array | undefined, flags: UndoFlags): Namespac
   return { name, prefix: key?.length ? decodeUtf8(key).replace(/\/?$/, "/") : REGISTRY_PREFIX };
 }
 
-function namespaceSelection(namespace: Namespace): KeySelection {
+function namespaceSelection(namespace: KubernetesNamespace): KeySelection {
   const has = (key: Uint8Array): boolean => {
     const parsed = parseRegistryKey(decodeUtf8(key), namespace.prefix);
     return parsed !== undefined && isInNamespace(parsed, namespace.name);

@@ -16,7 +16,7 @@ describe("ValueSpool", () => {
   it("moves the values beyond its memory to a file without a name", () => {
     using directory = mkdtempDisposableSync(join(tmpdir(), "spool-"));
     using spool = new ValueSpool({ memoryBytes: 4, directory: directory.path });
-    const kept = GIVEN.map((one) => spool.keep(one));
+    const kept = GIVEN.map((one) => spool.store(one));
     expect(kept.map((one, at) => one === GIVEN[at])).toEqual([true, false, false, false]);
     expect(JSON.stringify(kept)).toBe(JSON.stringify(GIVEN));
     expect([kept[3]!.keyText, kept[3]!.text, kept[1]!.json()]).toEqual(["k3", '"ü"', [5]]);
@@ -29,7 +29,7 @@ describe("ValueSpool", () => {
     using spool = new ValueSpool({ memoryBytes: 0, directory: directory.path });
     const open = jest.spyOn(fs, "openSync");
     const secret = GIVEN[0]!;
-    const kept = [spool.keep(secret), spool.keep(secret)];
+    const kept = [spool.store(secret), spool.store(secret)];
     const stored = fs.readFileSync(`/dev/fd/${open.mock.results[0]!.value as number}`, "latin1");
     open.mockRestore();
     expect(stored).toHaveLength(8);
@@ -39,6 +39,6 @@ describe("ValueSpool", () => {
 
   it("keeps the values in memory if it can't write a file", () => {
     using spool = new ValueSpool({ memoryBytes: 0, directory: "/dev/null/none" });
-    expect(GIVEN.map((one) => spool.keep(one) === one)).toEqual([true, true, true, true]);
+    expect(GIVEN.map((one) => spool.store(one) === one)).toEqual([true, true, true, true]);
   });
 });

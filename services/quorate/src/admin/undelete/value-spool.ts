@@ -25,7 +25,7 @@ export class ValueSpool implements Disposable {
   }
 
   /** Stores a key-value, and returns an equal one. Each access to its `value` may read the file, which works until the spool is disposed. */
-  keep(keyValue: KeyValue): KeyValue {
+  store(keyValue: KeyValue): KeyValue {
     const { value } = keyValue;
     this.#memoryLeft -= value.length;
     if (this.#memoryLeft >= 0) return keyValue;

@@ -7,7 +7,7 @@ import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { SlottedAnchor, type AnchorRecord, type LogIdentity, type LogStorage } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { SILENT_LOGGER } from "@quorate/telemetry";
-import { anchorFindings } from "../../log/log-end";
+import { lookUpAnchor } from "../../log/log-end";
 import { openAppliedState } from "../../disk/open-applied-state";
 import { decideStart, type StartDecision } from "../start-up";
 import { forceNewCluster } from "./force-new-cluster";
@@ -67,7 +67,7 @@ class Survivor {
     const { position } = await this.#state(log);
     const plan = planNewCluster({ start: log.start, position }, { ...NEW, member: self });
     if (plan.kind !== "due") throw new Error(plan.kind);
-    log.refound(plan.identity, plan.write);
+    log.changeCluster(plan.identity, plan.write);
   }
 
   /**
@@ -79,12 +79,12 @@ class Survivor {
     await using log = await RocksLogStorage.open(this.#log, { clusterId: NEW.clusterId, memberId: SELF });
     using anchor = this.#anchor();
     const state = await this.#state(log);
-    return decideStart(this.dataDir, { start: log.start, anchor: anchorFindings(anchor, log), ...state });
+    return decideStart(this.dataDir, { start: log.start, anchor: lookUpAnchor(anchor, log), ...state });
   }
 
   get anchored(): AnchorRecord | undefined {
     using anchor = this.#anchor();
-    return anchor.found;
+    return anchor.recordAtOpen;
   }
 
   get #log(): { readonly directory: string } {
@@ -116,7 +116,7 @@ describe("--force-new-cluster", () => {
     });
     expect(await survivor.start()).toMatchObject({
       hardState: { term: 7, vote: SELF, commit: 4 },
-      promised: undefined,
+      repairTarget: undefined,
     });
   });
 
@@ -134,7 +134,7 @@ describe("--force-new-cluster", () => {
     expect(survivor.anchored).toMatchObject({ clusterId: NEW.clusterId, last: { term: 7, index: 4 } });
     expect(incarnation).toBeGreaterThanOrEqual(7); // other members must never see a lower number
     const decision = await survivor.start();
-    expect(decision).toMatchObject({ hardState: { term: 7, vote: SELF, commit: 4 }, promised: undefined });
+    expect(decision).toMatchObject({ hardState: { term: 7, vote: SELF, commit: 4 }, repairTarget: undefined });
     expect(decision.incarnation).toBeGreaterThan(incarnation);
   });
 

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
-import { isRelistedByForce } from "@quorate/lifecycle";
+import { forceReplacesPeerUrls } from "@quorate/lifecycle";
 import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, changeRecord } from "@quorate/member-folder";
 import { SlottedAnchor, StorageIdentityError, type LogIdentity, type LogStorage } from "@quorate/storage";
 import { votersOf } from "@quorate/quorum";
@@ -51,7 +51,7 @@ export async function forceNewCluster(
       clusterName: cluster,
       member: self,
       keepRevisions: options.keepRevisions,
-      isRelisted: options.isInMember === true && isRelistedByForce(self, membership.members, isRenamed),
+      updatesPeerUrls: options.isInMember === true && forceReplacesPeerUrls(self, membership.members, isRenamed),
       tokenKey: auth.isEnabled ? generateTokenKey() : undefined,
     },
   );
@@ -83,7 +83,7 @@ export async function forceNewCluster(
       };
       const lineage = { ancestors: [], ...options.lineage, clusterId, ...newLineageFields };
       changeRecord(dataDir, (record) => ({ ...record, lineage }));
-      log.refound(plan.identity, plan.write);
+      log.changeCluster(plan.identity, plan.write);
       reanchor(dataDir, log, plan.identity, plan.write.hardState ?? log.start.hardState);
       return logger.error(
         "--force-new-cluster: this member is the only one of a new cluster now. Writes that only the other members held are lost. " +

@@ -68,7 +68,7 @@ describe("a new cluster from a surviving member", () => {
 
   it("can list the member at its new address", () => {
     const member = { ...survivor, peerUrls: ["http://b"] };
-    const { plan } = planOn(survivorDisk(9, 5), 5, { ...request, member, isRelisted: true });
+    const { plan } = planOn(survivorDisk(9, 5), 5, { ...request, member, updatesPeerUrls: true });
     if (plan.kind !== "due") throw new Error(plan.kind);
     expect(decodeMembershipEntry(plan.write.entries[1]!.data).change).toEqual({
       kind: "update",
@@ -82,7 +82,7 @@ describe("a new cluster from a surviving member", () => {
     const disk = survivorDisk(3, 1);
     const { log, plan } = planOn(disk, 1);
     if (plan.kind !== "due") throw new Error(plan.kind);
-    log.refound(plan.identity, plan.write);
+    log.changeCluster(plan.identity, plan.write);
     void log[Symbol.asyncDispose]();
 
     const { start } = MemoryLogStorage.open(disk, { clusterId: 0xdn, memberId: survivor.id });
@@ -112,7 +112,7 @@ describe("a new cluster from a surviving member", () => {
     const disk = survivorDisk(3, 3);
     const { log, plan } = planOn(disk, 3);
     if (plan.kind !== "due") throw new Error(plan.kind);
-    log.refound(plan.identity, plan.write);
+    log.changeCluster(plan.identity, plan.write);
     void log[Symbol.asyncDispose]();
     expect(planOn(disk, 3).plan).toEqual({ kind: "done", from: 0xcn });
   });

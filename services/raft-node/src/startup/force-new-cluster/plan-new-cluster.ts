@@ -13,7 +13,7 @@ export interface NewClusterRequest {
   /** The surviving member, in case its state does not know it yet. */
   readonly member: ClusterMember;
   /** If true, the member list gets the survivor's current peer URLs. */
-  readonly isRelisted?: boolean | undefined;
+  readonly updatesPeerUrls?: boolean | undefined;
   /** A new signing key for auth tokens, because the old members have the present one too. */
   readonly tokenKey?: string | undefined;
   /** If true, the revision doesn't jump. By default it does, also for an only voter, whose directory may be an old copy. */
@@ -89,7 +89,7 @@ export function planNewCluster(
   } as const;
   const newClusterEntry = { ...entry, chain: crcChainHash(last.chain, entry) };
   const entries: Entry[] = [newClusterEntry];
-  if (request.isRelisted === true) {
+  if (request.updatesPeerUrls === true) {
     const update = { kind: "update", id: member.id, peerUrls: member.peerUrls } as const;
     entries.push(
       entryAfter(newClusterEntry, "configuration", encodeMembershipEntry({ changeId: 0n, change: update })),
@@ -167,7 +167,7 @@ export function rewriteAnchor(
   { clusterId, memberId }: Pick<LogIdentity, "clusterId" | "memberId">,
   { term, vote }: Pick<HardState, "term" | "vote">,
 ): void {
-  const { found } = anchor;
+  const { recordAtOpen: found } = anchor;
   if (found === undefined || found.clusterId === clusterId) return;
   const { at, chain } = log.last;
   const incarnation = Math.max(log.start.incarnation, found.incarnation);

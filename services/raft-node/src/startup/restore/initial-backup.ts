@@ -2,9 +2,9 @@ import { rm } from "node:fs/promises";
 import { highestRevisionIn } from "@quorate/backup";
 import type { Flags, Identity, MemberRecord } from "@quorate/lifecycle";
 import { deriveLineageMark } from "@quorate/lineage";
-import { foundedClusterId } from "@quorate/member-folder";
+import { bootstrapClusterId } from "@quorate/member-folder";
 import type { Logger } from "@quorate/telemetry";
-import type { GivenNodeOptions } from "../../options";
+import type { ParsedNodeOptions } from "../../options";
 import { openBackup, type BackupLocation } from "./open-backup";
 import { restoreMembers } from "./restore-members";
 
@@ -15,17 +15,17 @@ import { restoreMembers } from "./restore-members";
  */
 export async function stageInitialBackup(
   directory: string,
-  options: GivenNodeOptions & Pick<Flags, "givenPeers">,
+  options: ParsedNodeOptions & Pick<Flags, "seedPeerUrls">,
   { directoryId, agreement }: MemberRecord,
   logger: Logger,
 ): Promise<void> {
-  const { name, cluster, givenIds, givenPeers: peers } = options;
+  const { name, cluster, givenIds, seedPeerUrls: peers } = options;
   const location = initialBackupLocation(options);
   const { id } = location;
   // The brokers' addresses may differ between initial members, but all must restore the same list.
   const members = options.initialCluster.map((initialMember) => ({ peerUrls: [], ...initialMember }));
   // Initial members with another backup or other directories get another cluster id, so their logs never mix with this one. If the flags give the id, the cluster's nonce does that, which comes from `source`.
-  const clusterId = givenIds?.clusterId ?? foundedClusterId([agreement!.clusterId], new Map([[0n, id]]));
+  const clusterId = givenIds?.clusterId ?? bootstrapClusterId([agreement!.clusterId], new Map([[0n, id]]));
   const source = givenIds === undefined ? id : `${id} ${deriveLineageMark(agreement!.directories)}`;
   const memberId = givenIds?.memberId ?? members.find((initialMember) => initialMember.name === name)!.id;
   const identity: Identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true };
@@ -43,7 +43,7 @@ export async function stageInitialBackup(
   logger.info("restored the backup", { backup: id, revision: backup.revision, hash });
 }
 
-export function initialBackupLocation(options: GivenNodeOptions): BackupLocation {
+export function initialBackupLocation(options: ParsedNodeOptions): BackupLocation {
   const { initialBackup: id = "", initialBackupFrom: from = "", initialBackupKeyFile: keyFile } = options;
   return { id, from, keyFile };
 }

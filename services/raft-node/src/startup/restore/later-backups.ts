@@ -3,16 +3,16 @@
  * backups that the cluster has made since. So the named backup must be the newest state under the new cluster's own name.
  */
 import {
-  judgeTarget,
+  planFromTarget,
   listedIdOf,
   NoSuchBackupError,
   type BackupRepository,
   type ListedTarget,
   type RestorePlan,
-  type RestoreWish,
+  type RestoreRequest,
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
-import { areBackupsGivenUp, type QueryResponses, type Flags, type ListedBackups } from "@quorate/lifecycle";
+import { areAllBackupsIgnored, type QueryResponses, type Flags, type ListedBackups } from "@quorate/lifecycle";
 import { findLastBackup } from "./last-backup";
 import { openBackup, type BackupLocation } from "./open-backup";
 
@@ -21,13 +21,13 @@ import { openBackup, type BackupLocation } from "./open-backup";
  *
  * @throws As `openBackup`.
  */
-export async function judgeInitialBackup(
+export async function checkInitialBackup(
   location: BackupLocation,
   { cluster, ignoreBackupsUntil }: Pick<Flags, "cluster" | "ignoreBackupsUntil">,
   warn: (text: string) => void,
 ): Promise<QueryResponses["initialBackup"]> {
   await using backup = await openBackup(location, warn);
-  return await judgeInitialPlan(backup.plan, backup.repositoryOf(cluster), ignoreBackupsUntil);
+  return await checkInitialPlan(backup.plan, backup.repositoryOf(cluster), ignoreBackupsUntil);
 }
 
 /**
@@ -35,23 +35,23 @@ export async function judgeInitialBackup(
  *
  * @param repository The backups under the name of the new cluster.
  */
-export async function judgeInitialPlan(
+export async function checkInitialPlan(
   plan: RestorePlan,
   repository: BackupRepository,
   ignoreBackupsUntil: Flags["ignoreBackupsUntil"],
   clock?: Clock,
 ): Promise<QueryResponses["initialBackup"]> {
   let last: ListedBackups["last"];
-  const selectNewest = ({ manifests, problems, unfinished }: ListedTarget): RestoreWish => {
+  const selectNewest = ({ manifests, problems, unfinished }: ListedTarget): RestoreRequest => {
     last = findLastBackup([...[...manifests, ...problems].map(({ id }) => id), ...unfinished]);
     return { target: "newest" };
   };
-  const newest = await judgeTarget(repository, selectNewest, [], clock).catch((error: unknown) => {
+  const newest = await planFromTarget(repository, selectNewest, [], clock).catch((error: unknown) => {
     if (error instanceof NoSuchBackupError) return error;
     throw error;
   });
-  if (areBackupsGivenUp({ kind: "listed", last, listedAt: Date.now() }, ignoreBackupsUntil)) return "allowed";
-  const refusal = { kind: "old-initial-backup", named: listedIdOf(plan.point), last: last! } as const;
+  if (areAllBackupsIgnored({ kind: "listed", last, listedAt: Date.now() }, ignoreBackupsUntil)) return "allowed";
+  const refusal = { kind: "old-initial-backup", backupId: listedIdOf(plan.point), last: last! } as const;
   if (newest instanceof NoSuchBackupError) return { ...refusal, doubt: newest.message };
   return isSameState(newest.plan, plan) ? "allowed" : { ...refusal, newest: listedIdOf(newest.plan.point) };
 }

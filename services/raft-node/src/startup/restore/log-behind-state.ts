@@ -1,13 +1,13 @@
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { ACTIVE_RECORD, type Agreement } from "@quorate/lifecycle";
+import { ACTIVE_RECORD, type BootstrapAgreement } from "@quorate/lifecycle";
 import { deriveLineageMark } from "@quorate/lineage";
 import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, writeRecord } from "@quorate/member-folder";
 import type { Configuration, LogIndex, Term, MemberId } from "@quorate/raft";
 import { SlottedAnchor, type LogIdentity } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 
-export interface LogBehindState {
+export interface LogAfterState {
   readonly identity: LogIdentity;
   readonly configuration: Configuration;
   /** The position of the state. */
@@ -17,9 +17,9 @@ export interface LogBehindState {
 }
 
 /** Creates the log of a member whose state is in `directory` already. The log begins after the state's last entry, as after a snapshot. */
-export async function createLogBehindState(
+export async function createLogAfterState(
   directory: string,
-  { identity, configuration, at, seed }: LogBehindState,
+  { identity, configuration, at, seed }: LogAfterState,
 ): Promise<void> {
   const { clusterId, memberId } = identity;
   const last = { term: at.term as Term, index: at.index as LogIndex };
@@ -49,7 +49,7 @@ export interface ContinuedCluster {
   readonly memberName: string;
   readonly directoryId: string;
   /** The data directories of the members that agreed on this state. */
-  readonly directories: Agreement["directories"];
+  readonly directories: BootstrapAgreement["directories"];
   readonly configuration: Configuration;
   /** The position of the state. The next leader begins in a later term. */
   readonly at: { readonly term: number; readonly index: number };
@@ -62,7 +62,7 @@ export async function continueCluster(directory: string, continued: ContinuedClu
   const { cluster, clusterId, memberName, directoryId, directories, configuration, at, seed } = continued;
   const memberId = continued.memberId as MemberId;
   const identity = { clusterId, clusterName: cluster, memberId, memberName, directoryId };
-  await createLogBehindState(directory, { identity, configuration, at, seed });
+  await createLogAfterState(directory, { identity, configuration, at, seed });
   // etcd gives a restored cluster its former id again.
   const lineage = { clusterId, mark: deriveLineageMark(directories), ancestors: [] };
   writeRecord(directory, { ...ACTIVE_RECORD, directoryId, agreement: { clusterId, directories }, lineage });

@@ -20,11 +20,11 @@ import {
 } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { encodeSnapshotRows } from "@quorate/wire";
-import { committedEntry } from "../../apply/committed-entries";
+import { decodeCommittedEntry } from "../../apply/committed-entries";
 import type { AppliedState } from "../../disk/applied-state";
 import { openAppliedState } from "../../disk/open-applied-state";
 import { lastLogPosition } from "../../log/log-end";
-import { ChunkRows } from "../../snapshots/chunk-rows";
+import { ChunkReader } from "../../snapshots/chunk-rows";
 import { hashRecentChanges } from "./recent-changes";
 
 /** The contents of a stopped member: its state, with every entry of its log applied. */
@@ -156,7 +156,7 @@ function applyUpTo(index: LogIndex, log: LogStorage, { stateMachine, store }: Ap
   while (stateMachine.position.index < last) {
     const entries = log.read((stateMachine.position.index + 1) as LogIndex, last, STEP_BYTES);
     const batch = store.batch();
-    stateMachine.apply(entries.map(committedEntry), batch, { awaitedIndexes: new Set() });
+    stateMachine.apply(entries.map(decodeCommittedEntry), batch, { awaitedIndexes: new Set() });
     batch.write({ sync: false });
   }
 }
@@ -178,7 +178,7 @@ function findWritesSinceFork(fork: LogEnd, log: LogStorage): SinceFork {
   for (let to = end; to > compacted.index; to = (to - STEP_ENTRIES) as LogIndex)
     for (const entry of read(Math.max(compacted.index, to - STEP_ENTRIES) + 1, to).toReversed()) {
       if (compareLogEnds(entry, fork) <= 0) return { lacksFork, writes, lastWrite };
-      for (const { kind } of committedEntry(entry).commands.filter(isClientWrite)) {
+      for (const { kind } of decodeCommittedEntry(entry).commands.filter(isClientWrite)) {
         lastWrite ??= { term: entry.term, index: entry.index };
         if (KINDS_WITHOUT_REVISION.includes(kind)) return { lacksFork, writes: "without-revision", lastWrite };
         writes = "with-revisions";
@@ -200,7 +200,7 @@ function estimateFirstRevision(
   for (let next = fromIndex; next <= last;) {
     const entries = log.read(next as LogIndex, last, STEP_BYTES);
     for (const entry of entries)
-      if (entry.type === "command") requests += committedEntry(entry).commands.length;
+      if (entry.type === "command") requests += decodeCommittedEntry(entry).commands.length;
     next += entries.length;
   }
   return Math.max(1, revision - requests) + 1;
@@ -208,7 +208,7 @@ function estimateFirstRevision(
 
 async function* readChunks({ store }: AppliedState): AsyncGenerator<Uint8Array> {
   let loading = Promise.withResolvers<void>();
-  using rows = new ChunkRows(
+  using rows = new ChunkReader(
     { columns: STATE_COLUMNS, chunkBytesMax: STEP_BYTES },
     { store, loaded: () => loading.resolve() },
   );

@@ -3,7 +3,7 @@ import {
   BackupRepository,
   listClusterNames,
   HistoryChoiceError,
-  judgeTarget,
+  planFromTarget,
   chainLinksById,
   NoSuchBackupError,
   openBlobStore,
@@ -67,7 +67,7 @@ async function findBackup(id: string, store: BlobStore, key: BackupKey | undefin
     let manifests: readonly Manifest[] = [];
     let isListed = false;
     try {
-      const { plan } = await judgeTarget(repository, (contents) => {
+      const { plan } = await planFromTarget(repository, (contents) => {
         ({ manifests } = contents);
         isListed = [...manifests, ...contents.problems].some((backup) => backup.id === id);
         return { target: { backup: id } };

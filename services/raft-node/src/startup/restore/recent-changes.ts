@@ -1,5 +1,5 @@
 import { crc32, utf8 } from "@quorate/base";
-import { FIRST_CHANGE, type RecentChanges } from "@quorate/lineage";
+import { FIRST_CHANGE_REVISION, type RecentChanges } from "@quorate/lineage";
 import { readEvents, type ReadView, type Revision } from "@quorate/mvcc";
 import type { AppliedPosition } from "@quorate/state-machine";
 
@@ -11,7 +11,7 @@ export function hashRecentChanges(
   view: ReadView,
   { revision, compactRevision }: AppliedPosition,
 ): RecentChanges {
-  const fromRevision = Math.max(FIRST_CHANGE, compactRevision + 1, revision + 1 - REVISIONS_MAX);
+  const fromRevision = Math.max(FIRST_CHANGE_REVISION, compactRevision + 1, revision + 1 - REVISIONS_MAX);
   const hashes = new Array<number>(revision + 1 - fromRevision).fill(0);
   for (const { kind, main, kv } of readEvents(view, fromRevision as Revision)) {
     const head = `${kind} ${kv.createRevision} ${kv.version} ${kv.lease} ${kv.key.length} ${kv.value.length}`;

@@ -10,7 +10,7 @@ import { encodeSnapshotRows } from "@quorate/wire";
 import { putRequest } from "../../../../../libs/mvcc/testing/requests";
 import { fullRows } from "../../../../../libs/state-machine/testing/backup-rows";
 import { StateFixture } from "../../../../../libs/state-machine/testing/state-fixture";
-import { anchorFindings } from "../../log/log-end";
+import { lookUpAnchor } from "../../log/log-end";
 import { openAppliedState } from "../../disk/open-applied-state";
 import { decideStart } from "../start-up";
 import { restoreMembers, type RestoredCluster } from "./restore-members";
@@ -51,7 +51,7 @@ async function start(directory: string) {
   const state = await openAppliedState(directory, log.start.compacted.index);
   await using _storage = state.storage;
   const { position, membership, condition } = state.stateMachine;
-  const findings = { start: log.start, anchor: anchorFindings(anchor, log), position, membership };
+  const findings = { start: log.start, anchor: lookUpAnchor(anchor, log), position, membership };
   return { log: log.start, decision: decideStart(directory, findings), position, membership, condition };
 }
 
@@ -61,12 +61,12 @@ describe("members that are restored from a backup", () => {
     const [third] = await restore("apart", [3n]);
     const starts = [await start(first!), await start(second!), await start(third!)];
     for (const { log, decision, position, membership } of starts) {
-      expect(decision.promised).toBeUndefined();
+      expect(decision.repairTarget).toBeUndefined();
       expect(decision.hardState).toMatchObject({ term: 1, vote: undefined });
       expect(log.compacted).toEqual({ term: 1, index: position.index as LogIndex });
       expect(log).toMatchObject({ anchored: true, identity: { clusterId: 0xdn, clusterName: "again" } });
       expect(log.configuration.incoming).toEqual([1n, 2n, 3n]);
-      expect(membership).toMatchObject({ founded: true, clusterId: 0xdn });
+      expect(membership).toMatchObject({ isBootstrapped: true, clusterId: 0xdn });
       expect(position.revision).toBe(revision);
     }
     expect(starts.map(({ log }) => log.identity.memberId)).toEqual([1n, 2n, 3n]);

@@ -6,9 +6,9 @@ import { ACTIVE_RECORD, type MemberRecord } from "@quorate/lifecycle";
 import type { Origin } from "@quorate/lineage";
 import { writeRecord, markHalfRestored, markRestored, RestoreTargetError } from "@quorate/member-folder";
 import type { Configuration, MemberId } from "@quorate/raft";
-import { restoreState, type RestoreRequest } from "@quorate/restore";
+import { restoreState, type StateRestoreRequest } from "@quorate/restore";
 import { FIRST_TERM, type AppliedPosition } from "@quorate/state-machine";
-import { createLogBehindState } from "./log-behind-state";
+import { createLogAfterState } from "./log-behind-state";
 
 /** A member of the new cluster. */
 export interface RestoredMember {
@@ -33,7 +33,7 @@ export interface RestoredCluster {
 }
 
 export interface RestoreMembersRequest extends Pick<
-  RestoreRequest,
+  StateRestoreRequest,
   "backups" | "revision" | "expected" | "access" | "progress"
 > {
   readonly cluster: RestoredCluster;
@@ -130,7 +130,7 @@ async function createLog(
     memberName: member.name,
     directoryId: randomUUID(),
   };
-  await createLogBehindState(directory, {
+  await createLogAfterState(directory, {
     identity,
     configuration,
     seed,

@@ -1,5 +1,5 @@
 /** Plays one scenario, from the empty namespace to the verdict. */
-import type { Finished } from "../../../../harness/child-process";
+import type { ProcessResult } from "../../../../harness/child-process";
 import type { Cluster } from "./cluster";
 import { History } from "./history";
 import { SETTINGS } from "./manifests";
@@ -68,7 +68,7 @@ class Recovery {
   }
 
   /** Only a missing object that is encrypted may be written without its owner. Kubernetes deletes it again, and the command must fail. */
-  #demandFailure(orphans: readonly string[], { exitCode }: Finished): void {
+  #demandFailure(orphans: readonly string[], { exitCode }: ProcessResult): void {
     const { encryption } = this.scenario;
     const isHidden = (key: string): boolean =>
       !this.live.has(key) &&
@@ -86,7 +86,7 @@ class Recovery {
     expect((await this.command.plan()).written).toEqual(plan.written);
   }
 
-  async #undo(plan: Plan, hasControllers: boolean): Promise<Finished> {
+  async #undo(plan: Plan, hasControllers: boolean): Promise<ProcessResult> {
     const { interruptedAt } = this.scenario;
     if (interruptedAt !== undefined) {
       const { signal, stderr } = await this.command.interrupt(plan, interruptedAt);
@@ -99,7 +99,7 @@ class Recovery {
     return done;
   }
 
-  async #takeBack(undo: Finished): Promise<void> {
+  async #takeBack(undo: ProcessResult): Promise<void> {
     const settings = async () => (await this.api.find("ConfigMap", SETTINGS))?.data;
     expect(await settings()).toEqual({ text: "original" });
     const done = await takeBack(undo);
@@ -108,7 +108,7 @@ class Recovery {
     expect(await settings()).toEqual({ text: "edited" });
   }
 
-  #checkExitCode({ exitCode, stdout }: Finished): void {
+  #checkExitCode({ exitCode, stdout }: ProcessResult): void {
     const isWhole = !/^skip-(?!managed|\S+ \/registry\/events\/)/m.test(stdout);
     this.#demandNone("The exit code is wrong", exitCode === (isWhole ? 0 : 1) ? [] : [`${exitCode}`]);
   }

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect, createServer, type AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 
-import type { Finished } from "../../../../harness/child-process";
+import type { ProcessResult } from "../../../../harness/child-process";
 import { nodeExecutable, serviceMain } from "../../../../harness/repository";
 
 const COMMAND_MAX_MS = 300_000;
@@ -22,7 +22,7 @@ export interface Plan {
 }
 
 /** The harness's `run` keeps only the end of the output, and a plan has megabytes. */
-export async function quorate(args: readonly string[], signal?: AbortSignal): Promise<Finished> {
+export async function quorate(args: readonly string[], signal?: AbortSignal): Promise<ProcessResult> {
   const program = serviceMain("quorate", process.env["QUORATE_PROGRAM"]);
   const child = spawn(nodeExecutable, [program, ...args], {
     stdio: ["ignore", "pipe", "pipe"],
@@ -35,7 +35,7 @@ export async function quorate(args: readonly string[], signal?: AbortSignal): Pr
 }
 
 /** Runs the command that an undo has printed as its reversal. None of its words needs quotes here. */
-export function takeBack({ stderr }: Finished): Promise<Finished> {
+export function takeBack({ stderr }: ProcessResult): Promise<ProcessResult> {
   const words = /^To take this undo back: \S+ (.+)$/m.exec(stderr)?.[1];
   if (words === undefined) throw new Error(`The undo has printed no way to take it back:\n${stderr}`);
   return quorate(words.split(" "));
@@ -83,13 +83,13 @@ export class UndoCommand {
     };
   }
 
-  carryOut({ name, confirm }: Plan, address = this.address, signal?: AbortSignal): Promise<Finished> {
+  carryOut({ name, confirm }: Plan, address = this.address, signal?: AbortSignal): Promise<ProcessResult> {
     const flags = ["--yes", "--plan", name, ...confirm.map((word) => `--confirm=${word}`)];
     return quorate([...this.#args, "--endpoints", address, ...flags], signal);
   }
 
   /** Kills the command when it has sent this share of the plan's bytes. A proxy counts them, so the point doesn't depend on timing. */
-  async interrupt(plan: Plan, share: number): Promise<Finished> {
+  async interrupt(plan: Plan, share: number): Promise<ProcessResult> {
     const killer = new AbortController();
     let bytesLeft = share * plan.bytes;
     let isWriting = false;
