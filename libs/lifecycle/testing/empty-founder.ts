@@ -6,7 +6,7 @@ export const EMPTY_RESPONSE = { kind: "empty", directoryId: "e", without: [] };
 
 /** Returns the responses of m2 and m3. */
 export function peerResponses(...responses: (object | undefined)[]): FakeResponses {
-  return { founders: responses.map((response, index) => ({ id: BigInt(index + 2), name: `m${index + 2}`, response })) };
+  return { initialMembers: responses.map((response, index) => ({ id: BigInt(index + 2), name: `m${index + 2}`, response })) };
 }
 
 /**

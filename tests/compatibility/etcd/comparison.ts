@@ -40,7 +40,7 @@ export async function compareServers(
 ): Promise<Comparison> {
   const unexplained: Difference[] = [];
   const explainedBy = new Set<string>();
-  const counts = { response: 0, error: 0 };
+  const counts = { answer: 0, error: 0 };
   let at = 0;
   for (const request of requests) {
     const [reference, subject] = await Promise.all([servers.reference(request), servers.subject(request)]);
@@ -53,7 +53,7 @@ export async function compareServers(
     learn(request, reference);
     at += 1;
   }
-  return { unexplained, explainedBy, responded: counts.response, refused: counts.error };
+  return { unexplained, explainedBy, responded: counts.answer, refused: counts.error };
 }
 
 function comparable(request: KvRequest, outcome: Outcome): unknown {

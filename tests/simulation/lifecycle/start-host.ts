@@ -54,7 +54,7 @@ export class Killed extends Error {}
 
 /** A start that takes more steps than this without a wait is in an endless loop. */
 const STEPS_MAX = 100;
-const ONLY_FOR_MEMBERS: readonly HostQuery["about"][] = ["greetings", "callers", "members"];
+const ONLY_FOR_MEMBERS: readonly HostQuery["about"][] = ["serverInfos", "callers", "members"];
 
 /** The disk and the network of one starting process, for the real executor. */
 export class StartHost implements LifecycleHost {
@@ -270,12 +270,12 @@ export class StartHost implements LifecycleHost {
       () => `the raft-node ${machine.name} asks for ${question.about}`,
     );
     switch (question.about) {
-      case "greetings":
+      case "serverInfos":
         this.isListening ||= question.purpose === "join";
         return { serverInfos: machine.serverInfos(question.urls) };
       case "callers":
         return { callers: machine.callers(), sideReports: machine.sideReports() };
-      case "founders":
+      case "initialMembers":
         this.initialMemberId = question.self;
         return {
           initialMembers: machine.queryInitialMembers(machine.flags.initialMembers.filter(({ id }) => id !== question.self)),
@@ -293,7 +293,7 @@ export class StartHost implements LifecycleHost {
             .linkedNodes()
             .map((node) => ({ ...toMemberList(node), memberId: node.id, appliedIndex: node.data.commit })),
         };
-      case "past": {
+      case "runHistory": {
         const queried = machine
           .linkedNodes()
           .filter(({ lineage }) => isSameCluster(lineage, question.clusterIdentity));
@@ -330,7 +330,7 @@ export class StartHost implements LifecycleHost {
       }
       case "initialBackup":
         return { initialBackup: (this.initialBackup = machine.initialBackup) };
-      case "room":
+      case "diskSpace":
         return { diskSpace: { problem: undefined } };
     }
   }

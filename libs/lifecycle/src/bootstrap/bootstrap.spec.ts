@@ -36,7 +36,7 @@ describe("an empty initial member", () => {
       kind: "write",
       record: { ...NO_RECORD, directoryId: "new" },
     });
-    expect(initialMemberStep({ founders: undefined })).toEqual(queryStep("founders", { self: 1n }));
+    expect(initialMemberStep({ initialMembers: undefined })).toEqual(queryStep("initialMembers", { self: 1n }));
     expect(initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: undefined })).toEqual(
       queryStep("notices"),
     );
@@ -83,7 +83,7 @@ describe("an empty initial member", () => {
       initialMemberStep(heard, patient, { connectedMs, elapsedMs: 9000 });
     expect(after(1499, { initialMembers: undefined })).toEqual({ kind: "wait" });
     expect(after(1500, peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE))).toHaveProperty("kind", "write");
-    expect(after(0, { initialMembers: undefined, notices: [LEADER] })).toEqual(queryStep("founders", { self: 1n }));
+    expect(after(0, { initialMembers: undefined, notices: [LEADER] })).toEqual(queryStep("initialMembers", { self: 1n }));
     const network = { cluster: "c", brokerCluster: "c~9", ancestors: [], peers: [] };
     expect(nextStepWithAdvice(patient, EMPTY_DIRECTORY, {}, { network })).toMatchObject({
       reason: { kind: "cluster-has-run" },
@@ -108,7 +108,7 @@ describe("an empty initial member", () => {
       reason: { kind: "cluster-has-run" },
       ...matchesText(/it has run/),
     });
-    const first = { founders: [{ id: 0n, name: "m0", response: EMPTY_RESPONSE }], notices: undefined };
+    const first = { initialMembers: [{ id: 0n, name: "m0", response: EMPTY_RESPONSE }], notices: undefined };
     expect(initialMemberStep(first)).toEqual({ kind: "wait" });
   });
 
@@ -161,7 +161,7 @@ describe("an empty initial member with a backup target", () => {
     [7000, "write"],
     [9000, "write"],
     [9001, "refuse"],
-  ])("gives up only the past: with --ignore-backups-until %i the step is %s", (ignoreBackupsUntil, kind) => {
+  ])("gives up only the runHistory: with --ignore-backups-until %i the step is %s", (ignoreBackupsUntil, kind) => {
     expect(initialMemberStep({ ...allEmpty, backups }, { ...flags, ignoreBackupsUntil })).toHaveProperty(
       "kind",
       kind,

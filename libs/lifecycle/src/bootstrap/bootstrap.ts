@@ -17,7 +17,7 @@ export function bootstrap(input: StartInput): Step {
   if (agreement !== undefined) return beginAsAgreed(input, self, agreement);
   const listenStep = awaitIncomingConnections(input);
   if (listenStep !== undefined) return listenStep;
-  if (responses.initialMembers === undefined) return ask({ about: "founders", self });
+  if (responses.initialMembers === undefined) return ask({ about: "initialMembers", self });
 
   const decision = decideBootstrap({ ...flags, self, directoryId, others: responses.initialMembers });
   if (decision.kind === "begin" && !decision.isNew) return storeAgreement(input, decision.agreement);

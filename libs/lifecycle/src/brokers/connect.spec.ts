@@ -10,7 +10,7 @@ describe("a member with data at a new address", () => {
     ["a peer that answers", [at("http://m2")], ["http://old"]],
     ["nobody if its original answers", [at("http://m2"), at("http://old")], ["http://m2", "http://old"]],
   ])("calls %s", (_, serverInfos, avoided) => {
-    expect(decideNext({}, { record: moved }, { greetings: serverInfos }, { network: undefined })).toHaveProperty(
+    expect(decideNext({}, { record: moved }, { serverInfos }, { network: undefined })).toHaveProperty(
       "network.blockedUrls",
       avoided,
     );
@@ -20,7 +20,7 @@ describe("a member with data at a new address", () => {
     const network = { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], blockedUrls: ["http://m2"] };
     const directory = { record: moved, corruption: CORRUPTION };
     expect(decideNext({ autoHeal: true }, directory, {}, { network }).kind).toBe("wait");
-    expect(decideNext({ autoHeal: true }, directory, { greetings: [at("http://m2")] }, { network }).kind).toBe(
+    expect(decideNext({ autoHeal: true }, directory, { serverInfos: [at("http://m2")] }, { network }).kind).toBe(
       "connect",
     );
   });

@@ -58,7 +58,7 @@ function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefine
   if (network === undefined && (flags.mustJoin || isRejoining)) return findClusterToJoin(input, urls, isRejoining);
   if (network === undefined && !isInitialMember && urls.length > 0) return findViaInitialCluster(input, urls);
 
-  if (responses.serverInfos === undefined) return ask({ about: "greetings", urls, purpose: "check" });
+  if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls, purpose: "check" });
   if (responses.callers === undefined) return ask({ about: "callers" });
   const current = network ?? bootstrapNetwork(input);
   const returnStep = leaveCancelledRecovery(input, current, urls);
@@ -88,7 +88,7 @@ function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefine
 /** Connects a joining member. It learns the cluster's name from the first address at which a member responds, or else from a cluster that dials it. */
 function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoining: boolean): Step {
   const { flags, responses, elapsedMs } = input;
-  if (responses.serverInfos === undefined) return ask({ about: "greetings", urls, purpose: "join" });
+  if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls, purpose: "join" });
   const token = flags.explicitCluster;
   // The cluster that was replaced may still run at other addresses. A recovered one has brokers with a name of their own.
   const isTargetCluster = ({ cluster, brokerCluster }: BrokerName): boolean =>
@@ -113,7 +113,7 @@ function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoini
 
 /** Waits until a member of `--initial-cluster` reports the name of its cluster. If the members report different names, the one that equals `--initial-cluster-token` wins, or else the most frequent one. */
 function findViaInitialCluster({ flags, responses }: StartInput, urls: readonly string[]): Step {
-  if (responses.serverInfos === undefined) return ask({ about: "greetings", urls, purpose: "find" });
+  if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls, purpose: "find" });
   const servers = successfulProbes(responses.serverInfos);
   const weight = ({ cluster, brokerCluster }: PeerServerInfo): number =>
     servers.filter((other) => other.brokerCluster === brokerCluster).length +

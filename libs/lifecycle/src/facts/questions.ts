@@ -8,7 +8,7 @@ import type { QueriedInitialMember, BrokerName, PeerServerInfo, ServerInfoFailur
 /** A query that a decision makes of its host. Each costs time, so it is made only when a decision needs the response. `about` names the field of {@link QueryResponses} that takes the response. */
 export type HostQuery =
   | {
-      readonly about: "greetings";
+      readonly about: "serverInfos";
       readonly urls: readonly string[];
       readonly purpose: ProbePurpose;
       /** The URLs for which the probe must wait, because a slow broker there must not be taken for an absent one. */
@@ -17,18 +17,18 @@ export type HostQuery =
   | { readonly about: "callers" | "notices" | "members" | "voters" | "log" | "backups" | "initialBackup" }
   /** `requiredIds` are the members to query in any case. */
   | { readonly about: "reports"; readonly requiredIds?: readonly bigint[] }
-  | { readonly about: "founders"; readonly self: bigint }
+  | { readonly about: "initialMembers"; readonly self: bigint }
   /** Asks the leader for admission. A dry run changes nothing, and is granted if the member would be admitted now. */
   | { readonly about: "admission" | "dryRun"; readonly leader: PeerLeaderNotice; readonly request: AdmissionRequest }
   | {
-      readonly about: "past";
+      readonly about: "runHistory";
       readonly self: bigint;
       readonly peerIds: readonly bigint[];
       readonly clusterIdentity: ClusterIdentity;
     }
   /** `fork` is the log entry at which a successor has branched off this cluster. */
   | { readonly about: "ownData"; readonly fromIndex: number | undefined; readonly fork?: LogEnd | undefined }
-  | { readonly about: "room"; readonly part: Corruption["part"] };
+  | { readonly about: "diskSpace"; readonly part: Corruption["part"] };
 
 /** Why peer URLs are probed for their server info, which decides how long the probe waits. "check" doesn't wait long. "find" waits for all addresses, and "join" for the first member. "start" is a check that also probes this member's own addresses, at which this process doesn't listen yet. */
 export type ProbePurpose = "start" | "check" | "find" | "join";

@@ -116,18 +116,18 @@ describe("an empty initial member that a recovered cluster has called", () => {
 describe("a raft-node without data and ids", () => {
   it("waits for the response of an initial member that runs", () => {
     const initialMembers = [{ id: LEADER.sender, name: LEADER.name, response: undefined }];
-    expect(decideNext(NODE_WITHOUT_IDS, EMPTY_DIRECTORY, { notices: [LEADER], founders: initialMembers, reports: undefined })).toMatchObject({
+    expect(decideNext(NODE_WITHOUT_IDS, EMPTY_DIRECTORY, { notices: [LEADER], initialMembers, reports: undefined })).toMatchObject({
       kind: "wait",
     });
   });
 
   it("takes its id as a late initial member only if it has never run", () => {
     const reports = [{ clusterId: 8n, members: [{ id: 1n, peerUrls: [] }] }];
-    const after = (past: string) => nextStepWithAdvice(NODE_WITHOUT_IDS, EMPTY_DIRECTORY, { notices: [LEADER], reports, past });
+    const after = (runHistory: string) => nextStepWithAdvice(NODE_WITHOUT_IDS, EMPTY_DIRECTORY, { notices: [LEADER], reports, runHistory });
     expect(after("unknown")).toMatchObject({ kind: "wait" });
     expect(after("never-ran")).toMatchObject({ record: { identity: { memberId: 1n, origin: "joined" } } });
-    for (const past of ["has-run", "has-founded"])
-      expect(after(past)).toMatchObject({
+    for (const runHistory of ["has-run", "has-founded"])
+      expect(after(runHistory)).toMatchObject({
         reason: { kind: "has-run-before", memberId: 1n },
         ...matchesText(/has run before/),
       });

@@ -120,22 +120,22 @@ describe("an empty member that a person has added", () => {
         remedy: { kind: "choose-cluster" },
       });
       expect(decideNext(node, UNUSED_DIRECTORY, { notices: [stranger, LEADER] })).toEqual(
-        queryStep("past", { self: 1n, peerIds: [2n], clusterIdentity: { clusterId: 8n } }),
+        queryStep("runHistory", { self: 1n, peerIds: [2n], clusterIdentity: { clusterId: 8n } }),
       );
     });
 
     it("repeats a first start unless it has run elsewhere since", () => {
       const begun = emptyDirectoryWith({ identity: { ...IDENTITY, hasRun: false, origin: "joined" } });
-      expect(decideNext(healing, begun, { notices: [LEADER], past: "never-ran" })).toMatchObject(joinStep(1n));
-      expect(nextStepWithAdvice(node, begun, { notices: [LEADER], past: "has-run" })).toMatchObject({
+      expect(decideNext(healing, begun, { notices: [LEADER], runHistory: "never-ran" })).toMatchObject(joinStep(1n));
+      expect(nextStepWithAdvice(node, begun, { notices: [LEADER], runHistory: "has-run" })).toMatchObject({
         reason: { kind: "has-run-before", memberId: 1n },
         remedy: { id: "1" },
       });
     });
 
     it("begins if the initial members may have agreed on this directory", () => {
-      expect(decideNext(node, EMPTY_DIRECTORY, { notices: [LEADER], past: "has-founded" })).toMatchObject(joinStep(1n));
-      expect(nextStepWithAdvice(node, UNUSED_DIRECTORY, { notices: [LEADER], past: "has-run" })).toMatchObject({
+      expect(decideNext(node, EMPTY_DIRECTORY, { notices: [LEADER], runHistory: "has-founded" })).toMatchObject(joinStep(1n));
+      expect(nextStepWithAdvice(node, UNUSED_DIRECTORY, { notices: [LEADER], runHistory: "has-run" })).toMatchObject({
         reason: { kind: "has-run-before", memberId: 1n },
         remedy: { id: "1" },
       });
@@ -147,7 +147,7 @@ describe("an empty member that a person has added", () => {
       [{ kind: "refused" }, joinStep(1n)],
       [{ kind: "expired" }, joinStep(1n)],
     ])("with --auto-heal asks the leader whether it has had a later id: %j", (dryRun, expected) => {
-      expect(decideNext(healing, UNUSED_DIRECTORY, { notices: [FOLLOWER, LEADER], past: "never-ran", dryRun })).toMatchObject(
+      expect(decideNext(healing, UNUSED_DIRECTORY, { notices: [FOLLOWER, LEADER], runHistory: "never-ran", dryRun })).toMatchObject(
         expected,
       );
     });

@@ -50,7 +50,7 @@ function joinById(input: StartInput, { memberId, clusterId }: Pick<Identity, "me
       seesOtherCluster: notices.length > 0,
     });
   if (runHistory === undefined)
-    return ask({ about: "past", self: memberId, peerIds: peers, clusterIdentity: { clusterId } });
+    return ask({ about: "runHistory", self: memberId, peerIds: peers, clusterIdentity: { clusterId } });
   // An initial member gives its directory an id before the others agree on it. So a directory without one is not the agreed one.
   const hasLostDirectory = runHistory === "has-founded" && directory.record.directoryId === undefined;
   if (runHistory === "has-run" || hasLostDirectory) return healOrRefuse(input, memberId);

@@ -32,7 +32,7 @@ export function joinRestoredCluster(input: StartInput, ownId: bigint | undefined
   const self = newestReport(reports.filter((report) => report.clusterId === clusterId))?.members.find(isSelf);
   if (self === undefined || notices.some(({ sender }) => sender === self.id)) return undefined;
   if (runHistory === undefined)
-    return ask({ about: "past", self: self.id, peerIds, clusterIdentity: { clusterId, mark: lineage.mark } });
+    return ask({ about: "runHistory", self: self.id, peerIds, clusterIdentity: { clusterId, mark: lineage.mark } });
   return runHistory === "never-ran"
     ? startFirstRun(input, { memberId: self.id, clusterId, origin: "joined" })
     : undefined;

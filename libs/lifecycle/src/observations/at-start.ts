@@ -19,13 +19,13 @@ export function findSuccessors(input: StartInput, identity: Identity): Successor
 
 /** Returns the query for the server info at each peer URL that this member knows. */
 export function serverInfoQuery(input: StartInput, identity: Identity): HostQuery {
-  return { about: "greetings", urls: knownUrls(input, identity), purpose: "check" };
+  return { about: "serverInfos", urls: knownUrls(input, identity), purpose: "check" };
 }
 
 /** Whether any listed peer runs in a cluster that names this member's cluster as replaced. */
 export function hasSuccessorAtPeers({ flags, directory, responses }: StartInput, identity: Identity): boolean | HostQuery {
   if (!flags.hasOwnBroker) return false;
-  if (responses.serverInfos === undefined) return { about: "greetings", urls: identity.peers, purpose: "check" };
+  if (responses.serverInfos === undefined) return { about: "serverInfos", urls: identity.peers, purpose: "check" };
   const own = lineageOf(directory.record, identity.clusterId);
   return selectSuccessors(toForeignMembers(successfulProbes(responses.serverInfos)), own).length > 0;
 }
@@ -37,7 +37,7 @@ export function findRunningOriginal(input: StartInput, identity: Identity): stri
   const ownUrls = [...flags.peerUrls, ...(directory.record.addresses.own ?? [])];
   if (responses.serverInfos === undefined)
     return {
-      about: "greetings",
+      about: "serverInfos",
       urls: [...ownUrls, ...knownUrls(input, identity)],
       purpose: "start",
       waitsFor: ownUrls,

@@ -68,8 +68,8 @@ describe("healing", () => {
   const lost = { contents: "log-lost" } as const;
 
   it("fetches a corrupt state again without asking a leader, once there is room", () => {
-    expect(decideNext(heal, state, { room: undefined })).toEqual(queryStep("room", { part: "state" }));
-    expect(nextStepWithAdvice(heal, state, { room: { problem: "full" } })).toMatchObject({
+    expect(decideNext(heal, state, { diskSpace: undefined })).toEqual(queryStep("diskSpace", { part: "state" }));
+    expect(nextStepWithAdvice(heal, state, { diskSpace: { problem: "full" } })).toMatchObject({
       kind: "wait",
       reason: { kind: "no-room", problem: "full" },
       ...matchesText(/full/),

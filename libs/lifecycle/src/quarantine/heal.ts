@@ -27,7 +27,7 @@ export function healUnusableData(input: StartInput, identity: Identity): Step | 
 
   const isLogUsable =
     corruption?.part === "state" && directory.contents !== "log-lost" && retirement === undefined;
-  if (responses.diskSpace === undefined) return ask({ about: "room", part: isLogUsable ? "state" : "log" });
+  if (responses.diskSpace === undefined) return ask({ about: "diskSpace", part: isLogUsable ? "state" : "log" });
   const { problem } = responses.diskSpace;
   if (problem !== undefined)
     return { kind: "wait", reason: { kind: "no-room", problem }, ms: DISK_SPACE_RETRY_MS };

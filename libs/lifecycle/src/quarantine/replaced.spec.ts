@@ -41,7 +41,7 @@ describe("a member of a replaced cluster", () => {
       },
     };
     const step = (heard: FakeResponses, more = {}) => decideNext({}, directory, { notices: [LEADER], ...heard }, more);
-    expect(step({ greetings: [successorWithMark(5)] }, OFFLINE)).toHaveProperty("network.brokerCluster", "c~9");
+    expect(step({ serverInfos: [successorWithMark(5)] }, OFFLINE)).toHaveProperty("network.brokerCluster", "c~9");
     expect(step({})).toMatchObject(queryStep("dryRun", { request: { id: 77n, requestedRole: "voter" } }));
     expect(step({ dryRun: { kind: "expired", why: "" } }).kind).toBe("refuse");
     expect(withAdvice(step(GRANTED))).toMatchObject({

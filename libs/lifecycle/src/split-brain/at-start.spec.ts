@@ -30,7 +30,7 @@ describe("a member of a replaced cluster", () => {
   const late = { ...dataUpTo(12), lastSawLeaderAt: REPLACED_AT + 1, lastWriteAt: REPLACED_AT + 1 };
 
   it("measures its data before it gives way", () => {
-    expect(decideNext({}, {}, { greetings: serverInfos, ownData: undefined })).toEqual(queryStep("ownData", { fork: FORK }));
+    expect(decideNext({}, {}, { serverInfos, ownData: undefined })).toEqual(queryStep("ownData", { fork: FORK }));
   });
 
   it.each([
@@ -39,7 +39,7 @@ describe("a member of a replaced cluster", () => {
   ])(
     "gives way to a recovered cluster, and notes what its log up to %i has beyond the fork",
     (index, extraWrites) => {
-      expect(decideNext({}, {}, { greetings: [successorWithMark(5)], ownData: dataUpTo(index) })).toMatchObject({
+      expect(decideNext({}, {}, { serverInfos: [successorWithMark(5)], ownData: dataUpTo(index) })).toMatchObject({
         kind: "write",
         record: { retirement: { state: "replaced", extraWrites }, addresses: { rejoin: ["http://m2"] } },
       });
@@ -47,7 +47,7 @@ describe("a member of a replaced cluster", () => {
   );
 
   it("reports data that it can't read when it gives way", () => {
-    const step = decideNext({}, {}, { greetings: [successorWithMark(5)], ownData: "unreadable" });
+    const step = decideNext({}, {}, { serverInfos: [successorWithMark(5)], ownData: "unreadable" });
     expect(step).toHaveProperty("record.retirement.extraWrites", {});
   });
 
@@ -55,7 +55,7 @@ describe("a member of a replaced cluster", () => {
     const step = decideNext(
       {},
       {},
-      { greetings: [successorWithMark(ANY_MARK)], ownData: { ...dataUpTo(10), fork: undefined } },
+      { serverInfos: [successorWithMark(ANY_MARK)], ownData: { ...dataUpTo(10), fork: undefined } },
     );
     expect(step).toHaveProperty("record.retirement.extraWrites", { fromRevision: undefined, toRevision: 6 });
   });
@@ -66,7 +66,7 @@ describe("a member of a replaced cluster", () => {
       [vague, ...serverInfos],
       [...serverInfos, vague],
     ])
-      expect(decideNext({}, {}, { greetings: both })).toHaveProperty("record.retirement", {
+      expect(decideNext({}, {}, { serverInfos: both })).toHaveProperty("record.retirement", {
         state: "replaced",
         clusterId: 8n,
       });
@@ -75,12 +75,12 @@ describe("a member of a replaced cluster", () => {
   it("keeps later writes also if the new cluster was made from another ancestor", () => {
     const forkless = serverInfo("m3", { ancestors: [{ clusterId: 8n, mark: 5, replacedAt: REPLACED_AT }] });
     const ownData = { ...late, fork: undefined };
-    expect(decideNext({}, {}, { greetings: [forkless], ownData })).toHaveProperty(
+    expect(decideNext({}, {}, { serverInfos: [forkless], ownData })).toHaveProperty(
       "record.splitBrain.state",
       "fenced",
     );
     const early = { ...ownData, lastWriteAt: REPLACED_AT };
-    expect(decideNext({}, {}, { greetings: [forkless], ownData: early })).toHaveProperty(
+    expect(decideNext({}, {}, { serverInfos: [forkless], ownData: early })).toHaveProperty(
       "record.retirement.state",
       "replaced",
     );
@@ -88,7 +88,7 @@ describe("a member of a replaced cluster", () => {
 
   it("gives way with later writes if its data are retired, and keeps the first note of them", () => {
     const extraWrites = { fromRevision: 3, toRevision: 8 };
-    expect(decideNext({}, retiredDirectory("diverged", { extraWrites }), { greetings: serverInfos, ownData: late })).toHaveProperty(
+    expect(decideNext({}, retiredDirectory("diverged", { extraWrites }), { serverInfos, ownData: late })).toHaveProperty(
       "record.retirement",
       {
         state: "replaced",
@@ -99,7 +99,7 @@ describe("a member of a replaced cluster", () => {
   });
 
   it("keeps the writes that it has taken on older disks since the recovery, or reports them", () => {
-    const record = (ownData: OwnData) => decideNext({}, {}, { greetings: serverInfos, ownData });
+    const record = (ownData: OwnData) => decideNext({}, {}, { serverInfos, ownData });
     expect(record({ ...late, revision: 4 })).toHaveProperty("record.splitBrain.state", "fenced");
     const short = { ...dataUpTo(9), lastSawLeaderAt: REPLACED_AT + 1, revision: 4 };
     expect(record(short)).toHaveProperty("record.retirement.extraWrites", { toRevision: 4 });
@@ -112,14 +112,14 @@ describe("a member of a replaced cluster", () => {
 
   it("gives way if the successor has all its entries, whatever the clocks say", () => {
     const ownData = { ...dataUpTo(10), lastSawLeaderAt: REPLACED_AT + 1, revision: 8 };
-    expect(decideNext({}, {}, { greetings: serverInfos, ownData })).toHaveProperty("record.retirement.state", "replaced");
+    expect(decideNext({}, {}, { serverInfos, ownData })).toHaveProperty("record.retirement.state", "replaced");
   });
 });
 
 describe("a starting member of a predecessor", () => {
   const late = { ...dataUpTo(12), lastWriteAt: REPLACED_AT + 1 };
   const met = (ownData: OwnData, record: Partial<MemberRecord> = {}, lineage = NEW_LINEAGE) =>
-    decideNext({}, usedDirectoryWith(record), { greetings: [successorServerInfo(lineage)], ownData });
+    decideNext({}, usedDirectoryWith(record), { serverInfos: [successorServerInfo(lineage)], ownData });
 
   it.each([9, 10])("follows with its data if its log ends at %i, within the successor's", (index) => {
     expect(met(dataUpTo(index))).toHaveProperty("record.recovery", {
@@ -168,7 +168,7 @@ describe("a member that hears of a failover", () => {
       {},
       {},
       {
-        greetings: [serverInfo("m2", { brokerCluster: "c~19", ancestors })],
+        serverInfos: [serverInfo("m2", { brokerCluster: "c~19", ancestors })],
         ownData: { ...dataUpTo(index), isLearner, lastWriteAt: 4000 },
       },
     );

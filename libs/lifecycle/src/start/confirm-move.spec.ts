@@ -43,7 +43,7 @@ describe("data at a new peer URL", () => {
   });
 
   it("don't give way to a recovery before the move is confirmed", () => {
-    expect(decideNext({}, DIRECTORY, { greetings: [successorWithMark(5)] })).toMatchObject({
+    expect(decideNext({}, DIRECTORY, { serverInfos: [successorWithMark(5)] })).toMatchObject({
       reason: { kind: "move-unconfirmed" },
     });
   });

@@ -46,18 +46,18 @@ describe("a start on the data of etcd", () => {
 describe("a member that has just taken over from etcd", () => {
   it("looks for a successor once", () => {
     const done = { takeover: { kind: "done" } } as const;
-    expect(decideNext({}, {}, { greetings: undefined }, { ...done, ...OFFLINE })).toEqual(
-      queryStep("greetings", { urls: IDENTITY.peers, purpose: "check" }),
+    expect(decideNext({}, {}, { serverInfos: undefined }, { ...done, ...OFFLINE })).toEqual(
+      queryStep("serverInfos", { urls: IDENTITY.peers, purpose: "check" }),
     );
     expect(decideNext({}, {}, {}, done).kind).toBe("run");
     expect(
-      decideNext({}, usedDirectoryWith({ etcdRestore: { revivedClusterId: 8n } }), { greetings: [successorWithMark(5)] }, done).kind,
+      decideNext({}, usedDirectoryWith({ etcdRestore: { revivedClusterId: 8n } }), { serverInfos: [successorWithMark(5)] }, done).kind,
     ).toBe("run");
-    expect(decideNext({ hasOwnBroker: false }, {}, { greetings: undefined }, done).kind).toBe("run");
+    expect(decideNext({ hasOwnBroker: false }, {}, { serverInfos: undefined }, done).kind).toBe("run");
   });
 
   it("keeps its data if a recovery has replaced their cluster id", () => {
-    const step = decideNext({}, {}, { greetings: [successorWithMark(ANY_MARK)] }, { takeover: { kind: "done" } });
+    const step = decideNext({}, {}, { serverInfos: [successorWithMark(ANY_MARK)] }, { takeover: { kind: "done" } });
     expect(step).toMatchObject({ kind: "write", record: { etcdRestore: { revivedClusterId: 8n } } });
   });
 });

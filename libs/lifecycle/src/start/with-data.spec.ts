@@ -61,7 +61,7 @@ describe("a member with data", () => {
     const step = nextStepWithAdvice(
       {},
       usedDirectoryWith({ addresses: { own: ["http://old"] } }),
-      { greetings: serverInfos },
+      { serverInfos },
       { network: undefined },
     );
     expect(step).toMatchObject(
@@ -75,13 +75,13 @@ describe("a member with data", () => {
     const serverInfos = [{ url: "http://old", name: "m1", cluster: "c", brokerCluster: "c", ancestors: [] }];
     const record = { ...USED_RECORD, addresses: { own: ["http://old"] } };
     const flags = { name: "m2", peerUrls: ["http://m2"] };
-    expect(decideNext(flags, { record }, { greetings: serverInfos }, { network: undefined }).kind).toBe("connect");
+    expect(decideNext(flags, { record }, { serverInfos }, { network: undefined }).kind).toBe("connect");
   });
 
   it("is no clone if it is the only member, because its clone takes no vote from it", () => {
     const serverInfos = [{ url: "http://m1", name: "m1", cluster: "c", brokerCluster: "c", ancestors: [] }];
     const record = { ...USED_RECORD, identity: { ...IDENTITY, peers: [] } };
-    expect(decideNext({}, { record }, { greetings: serverInfos }, { network: undefined }).kind).toBe("connect");
+    expect(decideNext({}, { record }, { serverInfos }, { network: undefined }).kind).toBe("connect");
   });
 
   it.each([
@@ -89,7 +89,7 @@ describe("a member with data", () => {
     ["under its name in another cluster", serverInfo("m1", { brokerCluster: "c~9" }), OFFLINE],
     ["at its address while it listens there itself", serverInfo("m1"), {}],
   ])("is no clone of what answers %s", (_, response, more) => {
-    expect(decideNext({}, {}, { greetings: [response] }, more).kind).not.toBe("refuse");
+    expect(decideNext({}, {}, { serverInfos: [response] }, more).kind).not.toBe("refuse");
   });
 });
 
@@ -97,7 +97,7 @@ describe("a member that has followed a failover", () => {
   it("keeps the log of a voter, which then asks for its place, and joins anew if it was removed", () => {
     const serverInfos = [serverInfo("m2", { brokerCluster: "c~19", ancestors: [FAILED_OVER] })];
     const ownData = { ...dataUpTo(10), isLearner: false, lastWriteAt: 4000 };
-    expect(decideNext({}, {}, { greetings: serverInfos, ownData })).toMatchObject({
+    expect(decideNext({}, {}, { serverInfos, ownData })).toMatchObject({
       record: { recovery: { state: "applying", order: { mayBeUnlisted: true } } },
     });
     const record = recordAfterRecovery(USED_RECORD, { ...FOLLOWER_INTENT, mayBeUnlisted: true });

@@ -158,7 +158,7 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
       return { members: (await (await this.#memberListClient()).confirmedMembers()) ?? "unconfirmed" };
     if (question.about === "callers") return { callers: this.callers(), sideReports: this.#sideReports() };
     if (question.about === "notices") await this.#serveRetiredData();
-    if (question.about !== "greetings") {
+    if (question.about !== "serverInfos") {
       const responses = await super.query(question);
       this.#ownData = responses.ownData ?? this.#ownData;
       return responses;

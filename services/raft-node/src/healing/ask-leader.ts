@@ -72,7 +72,7 @@ export async function queryKnownLeader(
 
 /** Asks members whether a raft-node has run before. */
 export async function queryRunHistory(
-  { self, peerIds: asked, clusterIdentity }: Extract<HostQuery, { about: "past" }>,
+  { self, peerIds: asked, clusterIdentity }: Extract<HostQuery, { about: "runHistory" }>,
   access: PeerAccess,
 ): Promise<QueryResponses["runHistory"]> {
   const responses = await Promise.all(

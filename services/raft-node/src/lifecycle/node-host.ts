@@ -139,11 +139,11 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   async query(question: HostQuery): Promise<Partial<QueryResponses>> {
     const { dataDir, autoHealLimit: perHourMax } = this.options;
     switch (question.about) {
-      case "founders":
+      case "initialMembers":
         return { initialMembers: await (await this.#bootstrapPeersFor(question.self)).queryAll() };
       case "notices":
         return { notices: await collectNotices(await this.#connectionFor(undefined)) };
-      case "past":
+      case "runHistory":
         return { runHistory: await queryRunHistory(question, await this.#connectionFor(undefined)) };
       case "admission":
       case "dryRun": {
@@ -164,7 +164,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         return { log: await readLogEnd(dataDir) };
       case "voters":
         return { voters: await readStoredVoters(dataDir) };
-      case "room":
+      case "diskSpace":
         return {
           diskSpace: { problem: reasonNotToQuarantine(dataDir, question.part, { perHourMax, now: Date.now() }) },
         };
@@ -185,7 +185,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         );
         return { initialBackup: this.#initialBackup };
       }
-      case "greetings":
+      case "serverInfos":
       case "callers":
       case "members":
         throw new TypeError(`only quorate member can ask for ${question.about}`);

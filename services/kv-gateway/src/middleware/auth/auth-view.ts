@@ -78,7 +78,7 @@ export class AuthView {
   /** Provides the last known users and roles, or else those of any member. That is enough for requests that members check again. */
   known(done: AccessCallback): void {
     if (this.#access !== undefined) return done({ access: this.#access });
-    this.#read("serializable", this.requestTimeoutMs, done, { isUnseen: true });
+    this.#read("serializable", this.requestTimeoutMs, done, { isRevisionHidden: true });
   }
 
   /** Provides the users and roles that the home member has applied, or else the leader. This needs no round of heartbeats. For checking a login it is as good as {@link recent}, because a change that affects logins waits for {@link whenAllApplied}. */
@@ -110,7 +110,7 @@ export class AuthView {
   recent(done: AccessCallback): void {
     if (this.tracker.leader === undefined) return this.known(done);
     this.#read("linearizable", RECENT_TIMEOUT_MS, (result) => ("code" in result ? this.known(done) : done(result)), {
-      isUnseen: true,
+      isRevisionHidden: true,
     });
   }
 
@@ -134,7 +134,7 @@ export class AuthView {
    * @param isRevisionHidden True if no client gets the header.
    */
   readAtAnyMember(done: AuthCallback, isRevisionHidden = false): void {
-    this.#read("serializable", this.requestTimeoutMs, done, { isUnseen: isRevisionHidden });
+    this.#read("serializable", this.requestTimeoutMs, done, { isRevisionHidden });
   }
 
   /** True if {@link access} has this version or a later one. */
@@ -192,7 +192,7 @@ export class AuthView {
       else readAgain();
     };
     const timeoutMs = this.#hasNoUsers ? NO_USERS_TIMEOUT_MS : this.requestTimeoutMs;
-    this.#read("linearizable", timeoutMs, onResult, { isUnseen: true });
+    this.#read("linearizable", timeoutMs, onResult, { isRevisionHidden: true });
   }
 
   #release(waiters: readonly Waiter[]): void {
@@ -204,7 +204,7 @@ export class AuthView {
 
     this.#timer = this.clock.setTimer(delayMs, () =>
       this.#read("serializable", this.requestTimeoutMs, () => this.#refreshLater(REFRESH_MS), {
-        isUnseen: true,
+        isRevisionHidden: true,
       }),
     );
   }
@@ -213,7 +213,7 @@ export class AuthView {
     reader: "linearizable" | "serializable",
     timeoutMs: number,
     done: AuthCallback,
-    { isUnseen: isRevisionHidden = false } = {},
+    { isRevisionHidden = false } = {},
   ): void {
     const startedAt = this.clock.now();
     const before = this.#access;
