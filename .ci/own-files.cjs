@@ -42,7 +42,7 @@ function usedBy(file, paths) {
   const sources = new Set(imported.flatMap((path) => [path, `${path}.ts`, `${path}/index.ts`]));
   const names = code.replace(/\$?\{[^{}\n"`]*\}/g, "*").match(/[\w./*-]*\.(md|ts|[cm]?js|sh|py)\b/g) ?? [];
   const patterns = [...new Set(names)].filter((name) => !BARE_ENDING.test(name)).map(patternOf);
-  if (file === "tests/mutants/hunt.ts") patterns.push(SPECS_OF_MUTANTS);
+  if (file === "tests/mutants/mutant-runner.ts") patterns.push(SPECS_OF_MUTANTS);
   if (/["'`/]docs["'`/]/.test(code)) patterns.push(/^docs\//);
   // The READMEs in `tests/` only describe the suites, but "README.md" and error messages would select them.
   const isNamed = (path) =>

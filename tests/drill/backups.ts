@@ -12,7 +12,7 @@ import { clientTls } from "../harness/certificate-directory";
 import { succeed } from "../harness/child-process";
 import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
-import { ManagedProcess } from "../harness/supervised-process";
+import { ManagedProcess } from "../harness/managed-process";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { checkEqual, readContents } from "./contents";
 import type { Installation } from "./installation/installation";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { run } from "./child-process";
 import { eventually } from "./eventually";
-import { ManagedProcess } from "./supervised-process";
+import { ManagedProcess } from "./managed-process";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
 import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";

@@ -5,7 +5,7 @@ import { parse } from "yaml";
 import { succeed } from "./child-process";
 import { eventually } from "./eventually";
 import { HttpCaller } from "./http-caller";
-import { ManagedProcess } from "./supervised-process";
+import { ManagedProcess } from "./managed-process";
 import { freePorts } from "./ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "./repository";
 import { temporaryDirectory, type TemporaryDirectory } from "./temporary-directory";

@@ -5,7 +5,7 @@ import { brokerConfig, type RoutesPlan } from "@quorate/broker";
 import { acceptsConnections, findNatsServer } from "@quorate/programs";
 
 import { eventually } from "./eventually";
-import { ManagedProcess } from "./supervised-process";
+import { ManagedProcess } from "./managed-process";
 import { freePorts } from "./ports";
 import { TcpLink } from "./tcp-link";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { EtcdClient, etcdMethods, type EtcdClientOptions } from "./etcd-client";
 import { eventually } from "./eventually";
-import { ManagedProcess } from "./supervised-process";
+import { ManagedProcess } from "./managed-process";
 import { LinkedBrokers, type BrokerTls, type Route } from "./linked-brokers";
 import { SMALL_BALLAST } from "./member-cluster";
 import { clientTls } from "./certificate-directory";

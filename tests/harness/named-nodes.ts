@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { succeed } from "./child-process";
 import { EtcdClient } from "./etcd-client";
 import { eventually } from "./eventually";
-import { ManagedProcess } from "./supervised-process";
+import { ManagedProcess } from "./managed-process";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
 import { NATS_SERVER } from "./team-brokers";

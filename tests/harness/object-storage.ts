@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { CreateBucketCommand, HeadBucketCommand, S3Client } from "@aws-sdk/client-s3";
 
 import { eventually } from "./eventually";
-import { ManagedProcess } from "./supervised-process";
+import { ManagedProcess } from "./managed-process";
 import { freePorts } from "./ports";
 import { temporaryDirectory } from "./temporary-directory";
 

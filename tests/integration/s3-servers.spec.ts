@@ -23,7 +23,7 @@ import { useAwsEnvironment } from "../../libs/backup/testing/aws-environment";
 import { PART_BYTES, S3BlobStore } from "../../libs/backup/src/blobs/s3-blob-store";
 import { sampleEnd, sampleHead } from "../../libs/backup/testing/sample-backups";
 import { SampleStream } from "../../libs/backup/testing/sample-stream";
-import { startFaultyProxy } from "../../libs/backup/testing/troubled-proxy";
+import { startFaultyProxy } from "../../libs/backup/testing/faulty-proxy";
 import { findProgram } from "../harness/etcd-server";
 import {
   MINIO,

@@ -143,7 +143,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   {
     name: "backup-floor-passes-a-piece",
     breaks: "a listing skips only pieces that were removed",
-    file: "libs/backup/src/piece-folders.ts",
+    file: "libs/backup/src/segment-directories.ts",
     find: "first?.number ?? last.number! + 1",
     replace: "last.number! + 1",
     ...BACKUP,
@@ -151,7 +151,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   {
     name: "backup-folder-closed-at-first-sight",
     breaks: "a folder of pieces stays open until its writer has left it",
-    file: "libs/backup/src/piece-folders.ts",
+    file: "libs/backup/src/segment-directories.ts",
     find: "if (rounds < CLOSE.rounds) return;",
     replace: "",
     ...BACKUP,
@@ -216,7 +216,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   {
     name: "restore-takes-later-users",
     breaks: "users are those of the restore point",
-    file: "libs/backup/src/access-point.ts",
+    file: "libs/backup/src/surrounding-backups.ts",
     find: "if (later === undefined) return",
     replace: "if (later !== null) return",
     ...SIMULATED,

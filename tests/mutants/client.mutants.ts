@@ -130,7 +130,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: "given-up-write-outlives-its-leader",
     breaks: "a write that one leader has fenced can't take effect under the next",
-    file: "services/kv-gateway/src/routing/write-stamps.ts",
+    file: "services/kv-gateway/src/routing/write-fencing.ts",
     find: "`${term}.${generation}`",
     replace: "`1.${generation}`",
     ...OF_WRITE_ORDER,
@@ -138,7 +138,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: "client-gives-up-silently",
     breaks: "a client tells the leader which writes it has given up",
-    file: "libs/client/src/calls/write-stamper.ts",
+    file: "libs/client/src/calls/write-sequencer.ts",
     find: "Math.max(this.#givenUp, sequence)",
     replace: "Math.min(this.#givenUp, sequence)",
     ...OF_WRITE_ORDER,

@@ -21,7 +21,7 @@ export const GATEWAY_MUTANTS: readonly Mutant[] = [
   {
     name: "early-read-lacks-entries",
     breaks: "an answer that was made during the round includes everything up to the read index",
-    file: "services/raft-node/src/consensus/reads.ts",
+    file: "services/raft-node/src/consensus/pending-reads.ts",
     find: "if (answer.index >= reading.minIndex)",
     replace: "if (answer.index + 1 >= reading.minIndex)",
     suites: ["simulation", "unit:raft-node/reads"],

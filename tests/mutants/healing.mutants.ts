@@ -11,7 +11,7 @@ export const HEALING_MUTANTS: readonly Mutant[] = [
   {
     name: "healing-asks-only-the-leader",
     breaks: "a member that answers anybody is not replaced",
-    file: "services/raft-node/src/healing/health-record.ts",
+    file: "services/raft-node/src/healing/health-tracker.ts",
     find: " && !heard.has(member)",
     replace: "",
     ...SCENES,

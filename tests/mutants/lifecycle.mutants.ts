@@ -76,7 +76,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "reserve-counts-whoever-answers",
     breaks: "only members that would acknowledge a write are a reserve",
-    file: "libs/inspection/src/reserve.ts",
+    file: "libs/inspection/src/quorum-status.ts",
     find: "(state.fault ?? absence) === undefined",
     replace: "state.fault === undefined",
     ...LIVES,
@@ -184,7 +184,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "empty-member-hides-a-lost-disk",
     breaks: "a member that has lost its disk doesn't vote because an empty one responds under another's id",
-    file: "libs/lifecycle/src/join/late-founder.ts",
+    file: "libs/lifecycle/src/join/late-initial-member.ts",
     find: "isResponseHidden === true",
     replace: "isResponseHidden === null",
     ...LIVES,
@@ -192,7 +192,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "copy-calls-its-original",
     breaks: "a copy of a cluster never harms its original",
-    file: "libs/lifecycle/src/observations/greetings.ts",
+    file: "libs/lifecycle/src/observations/server-infos.ts",
     find: "brokerCluster) !== undefined) return [];",
     replace: "brokerCluster) === null) return [];",
     ...LIVES,
@@ -281,7 +281,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "file-time-tells-a-new-restore",
     breaks: "a restore with a fast clock starts a second time",
-    file: "libs/lifecycle/src/data-directory/judge-folder.ts",
+    file: "libs/lifecycle/src/data-directory/detect-member-dir-change.ts",
     find: " || etcd.isSeen) return UNCHANGED;\n  if (facts.marksRestores) return isMarked ? MIXED : REPLACED;",
     replace: ") return UNCHANGED;",
     suites: ["unit:lifecycle/judge-folder"],
@@ -290,7 +290,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "record-needs-its-directory",
     breaks: "a reinstalled machine joins a recovered cluster",
-    file: "libs/member-folder/src/member-record.ts",
+    file: "libs/member-directory/src/member-record.ts",
     find: "mkdirSync(dataDir, { recursive: true, mode: 0o700 });",
     replace: "",
     ...LIVES,

@@ -208,7 +208,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "uncounted-key-counted-twice",
     breaks: "a write while a large prefix is being counted counts once",
-    file: "libs/state-machine/src/quotas/account.ts",
+    file: "libs/state-machine/src/quotas/quota-account.ts",
     find: "compareBytes(key, this.uncounted) >= 0) return;",
     replace: "compareBytes(key, key) > 0) return;",
     suites: ["simulation", "unit:state-machine/quotas"],

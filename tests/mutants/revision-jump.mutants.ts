@@ -62,7 +62,7 @@ export const REVISION_JUMP_MUTANTS: readonly Mutant[] = [
   {
     name: "takeover-of-a-served-etcd-jumps",
     breaks: "a takeover continues the revisions that etcd has served",
-    file: "services/member/src/takeover/restored-folder.ts",
+    file: "services/member/src/takeover/restored-directory.ts",
     find: "log.last?.term === RESTORED_TERM && ",
     replace: "",
     suites: ["unit:member/restored-folder"],
@@ -71,7 +71,7 @@ export const REVISION_JUMP_MUTANTS: readonly Mutant[] = [
   {
     name: "earlier-bump-counts-again",
     breaks: "only the last restore's --bump-revision replaces the jump",
-    file: "services/member/src/takeover/restored-folder.ts",
+    file: "services/member/src/takeover/restored-directory.ts",
     find: " && finishedCompaction < revision",
     replace: "",
     suites: ["unit:member/restored-folder"],
@@ -80,7 +80,7 @@ export const REVISION_JUMP_MUTANTS: readonly Mutant[] = [
   {
     name: "restored-stale-database-is-taken-over",
     breaks: "a directory from a stale member/snap/db is refused",
-    file: "libs/etcd-data/src/restore/stale-mark.ts",
+    file: "libs/etcd-data/src/restore/stale-marker.ts",
     find: 'undefined : "same-keys"',
     replace: "undefined : undefined",
     suites: ["unit:etcd-data/stale-mark"],

@@ -2,7 +2,7 @@ import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { runMutant, ROOT, type MutantDetection } from "./hunt";
+import { runMutant, ROOT, type MutantDetection } from "./mutant-runner";
 import { MUTANTS } from "./all-mutants";
 import { mutatedSource, MutantError, type Mutant } from "./mutant";
 

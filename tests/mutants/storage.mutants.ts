@@ -86,7 +86,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: "anchor-lags-when-strict",
     breaks: "a strict anchor is written before anything is acknowledged",
-    file: "services/raft-node/src/log/anchor-keeper.ts",
+    file: "services/raft-node/src/log/anchor-writer.ts",
     find: "let isDue = this.options.strict;",
     replace: "let isDue = false;",
     suites: ["simulation", "unit:raft-node/anchor"],
@@ -94,7 +94,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: "anchor-forgets-promise",
     breaks: "repair mode outlives a restart",
-    file: "services/raft-node/src/log/anchor-keeper.ts",
+    file: "services/raft-node/src/log/anchor-writer.ts",
     find: "return this.#promised ?? last;",
     replace: "return last;",
     suites: ["simulation", "unit:raft-node/anchor"],

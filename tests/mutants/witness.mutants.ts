@@ -140,7 +140,7 @@ const VARIANTS: readonly Mutant[] = [
   {
     name: "change-finished-at-leader",
     breaks: "a change is finished only when every voter would start with it",
-    file: "libs/raft/src/roles/witness-keeper.ts",
+    file: "libs/raft/src/roles/leader-witness-policy.ts",
     find: "incoming.every((voter) => this.#stored(voter) >= proof)",
     replace: "true",
     suites: ["simulation", "search"],

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import type { AcknowledgedWrite } from "../e2e/support/write-load";
-import { ManagedProcess } from "../harness/supervised-process";
+import { ManagedProcess } from "../harness/managed-process";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import type { BucketProxy } from "./bucket-proxy";
 

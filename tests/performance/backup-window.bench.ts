@@ -5,7 +5,7 @@ import { backupId, BackupRepository, listClusterNames, openBlobStore, type Manif
 
 import { succeed } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
-import { ManagedProcess } from "../harness/supervised-process";
+import { ManagedProcess } from "../harness/managed-process";
 import { MemberCluster } from "../harness/member-cluster";
 import { peakMemoryMib } from "../harness/process-memory";
 import { nodeExecutable, serviceMain } from "../harness/repository";

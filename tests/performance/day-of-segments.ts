@@ -24,7 +24,7 @@ import {
 import type { KeyValueStore } from "@quorate/storage";
 import { encodeSnapshotRows } from "@quorate/wire";
 
-import { ChunkReader, type ChunkReaderOptions } from "../../services/raft-node/src/snapshots/chunk-rows";
+import { ChunkReader, type ChunkReaderOptions } from "../../services/raft-node/src/snapshots/chunk-reader";
 
 const CLUSTER = { cluster: "day", clusterId: 1n, memberId: 1n as MemberId };
 const CHUNK_BYTES = 448 * 1024;

@@ -2,8 +2,8 @@
 // When a seed passes, find out why. If its bug is fixed, move it to the rare seeds of `lifecycle/lifecycle.spec.ts`.
 //
 // This file is not in `lifecycle/`, because mutants run the specs there. A seed that only fails differently would seem to catch a mutant.
-import type { Topology } from "./lifecycle/chronicle";
-import { runLifecycleSeed } from "./lifecycle/run-life";
+import type { Topology } from "./lifecycle/seed-context";
+import { runLifecycleSeed } from "./lifecycle/run-lifecycle-seed";
 import { Violation } from "./lifecycle/violation";
 
 interface ExpectedFailure {

@@ -1,4 +1,4 @@
-import { RANDOM_FAULT_KINDS } from "./draw-schedule";
+import { RANDOM_FAULT_KINDS } from "./generate-schedule";
 import { rareFaults } from "./fault-guard";
 
 describe("rareFaults", () => {

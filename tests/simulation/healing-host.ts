@@ -4,7 +4,7 @@ import type { MemberId } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import type { Subjects } from "@quorate/wire";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
-import { queryLeader } from "../../services/raft-node/src/healing/ask-leader";
+import { queryLeader } from "../../services/raft-node/src/healing/query-leader";
 import type { SimulatedMember } from "./simulated-member";
 
 /** What a host's data directory holds: an id that has asked to join, and the member once that was granted. */

@@ -1,7 +1,7 @@
 import { randomInteger } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
 import { Subjects } from "@quorate/wire";
-import { sendHealMessage } from "../../services/raft-node/src/healing/ask-leader";
+import { sendHealMessage } from "../../services/raft-node/src/healing/query-leader";
 import { encodeHealMessage } from "../../services/raft-node/src/healing/heal-messages";
 import { HealingCluster, SPARE_AFTER_MS, type HealingClusterOptions } from "./healing-cluster";
 import type { HealingHost, Volume } from "./healing-host";

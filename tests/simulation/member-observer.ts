@@ -5,7 +5,7 @@ import type { LogFields, Logger } from "@quorate/telemetry";
 import { decodeRawCommandBatch } from "@quorate/wire";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import { listeningLogger } from "./listening-logger";
-import type { RareState, ReachedStates } from "./marks";
+import type { RareState, ReachedStates } from "./rare-states";
 import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/messages/applier-messages";
 
 /** The time after which a missing chunk is requested again. */

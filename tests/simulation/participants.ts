@@ -7,7 +7,7 @@ import { asForeignCluster } from "./faults/foreign-cluster";
 import type { Crashable } from "./faults/world";
 import { LeaseHolder } from "./lease-holder";
 import { LeaseRegranter } from "./lease-regranter";
-import type { ReachedStates } from "./marks";
+import type { ReachedStates } from "./rare-states";
 import type { QuorumChecker } from "./quorum-checker";
 import { QuotaSetter } from "./quota-setter";
 import type { SeedOptions } from "./seed-options";

@@ -1,5 +1,5 @@
-import { RANDOM_FAULT_KINDS } from "./draw-schedule";
-import { RARE_STATES } from "./marks";
+import { RANDOM_FAULT_KINDS } from "./generate-schedule";
+import { RARE_STATES } from "./rare-states";
 import { RunSet } from "./run-set";
 import type { SimulationReport } from "./simulation-report";
 

@@ -1,7 +1,7 @@
-import { RANDOM_FAULT_KINDS } from "./draw-schedule";
-import { WITNESS_FAULTS } from "./draw-witness-faults";
+import { RANDOM_FAULT_KINDS } from "./generate-schedule";
+import { WITNESS_FAULTS } from "./generate-witness-faults";
 import { rareFaults } from "./fault-guard";
-import { seedsNeededToReach, USUAL_SEED_COUNT, RARE_STATES, WITNESS_RARE_STATES, type RareState } from "./marks";
+import { seedsNeededToReach, USUAL_SEED_COUNT, RARE_STATES, WITNESS_RARE_STATES, type RareState } from "./rare-states";
 import type { FaultCounts } from "./nemesis";
 import type { SimulationReport } from "./simulation-report";
 

@@ -3,7 +3,7 @@ import { basename, join } from "node:path";
 import { inspect } from "node:util";
 import { Worker } from "node:worker_threads";
 import { Command, Option } from "commander";
-import { USUAL_SEED_COUNT } from "./marks";
+import { USUAL_SEED_COUNT } from "./rare-states";
 import { replayCommand } from "./run-seed";
 import { RunSet } from "./run-set";
 import { LAST_SEED_WITHOUT_WITNESS } from "./seed-options";

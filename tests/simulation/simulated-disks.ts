@@ -5,7 +5,7 @@ import { MemoryDisk, type LogStorage, SlottedAnchor } from "@quorate/storage";
 import { MemoryLogDisk, MemoryLogStorage } from "../../libs/storage/testing/memory-log-storage";
 import { MemorySnapshotStorage, MemoryStateDisks } from "../../libs/storage/testing/memory-snapshot-storage";
 import type { Boundary, Disk } from "./schedule";
-import { MemoryHoldMarkerStore } from "../../services/raft-node/testing/applier-stand-ins";
+import { MemoryHoldMarkerStore } from "../../services/raft-node/testing/applier-fakes";
 import type { SimulatedMemberOptions } from "./simulated-member-options";
 import { CrashingAnchorDisk } from "./crashing-anchor-disk";
 

@@ -7,7 +7,7 @@ import type { SourceId } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";
 import { Fanout } from "../../services/watch-fanout/src/fanout";
 import { listeningLogger } from "./listening-logger";
-import type { ReachedStates } from "./marks";
+import type { ReachedStates } from "./rare-states";
 import type { SimulatedMember } from "./simulated-member";
 
 export interface SimulatedFanoutOptions {

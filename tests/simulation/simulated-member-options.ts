@@ -8,7 +8,7 @@ import type { Placement } from "../../services/raft-node/src/sites/placements";
 import type { WitnessAccess } from "../../services/raft-node/src/witness/node-witness";
 import type { RaftNode, RaftNodeDependencies, RaftNodeOptions } from "../../services/raft-node/src/raft-node";
 import type { SimulatedStart } from "./simulated-start";
-import type { ThreadSpeed } from "./slow-lane";
+import type { ThreadSpeed } from "./simulated-thread";
 import type { SmallLimits } from "./small-limits";
 
 /** The options and dependencies that a host adds to a simulated raft-node. */

@@ -27,7 +27,7 @@ import { decideStart } from "../../services/raft-node/src/startup/start-up";
 import { BuildChoice } from "./build-choice";
 import { FailingState } from "./failing-state";
 import { isAtLeast } from "./log-order";
-import { ReachedStates } from "./marks";
+import { ReachedStates } from "./rare-states";
 import { peersOnly } from "./peers-only";
 import { ProcessClock } from "./process-clock";
 import { ProcessEnd } from "./process-end";

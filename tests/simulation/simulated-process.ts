@@ -12,21 +12,21 @@ import type {
   LogWriterMessage,
   LogWriterReport,
 } from "../../services/raft-node/src/messages/log-writer-messages";
-import { AnchorWriter } from "../../services/raft-node/src/log/anchor-keeper";
-import { NO_CRASHES } from "../../services/raft-node/testing/applier-stand-ins";
+import { AnchorWriter } from "../../services/raft-node/src/log/anchor-writer";
+import { NO_CRASHES } from "../../services/raft-node/testing/applier-fakes";
 import { waitHistograms } from "../../services/raft-node/src/meters/request-waits";
 import { RaftNode } from "../../services/raft-node/src/raft-node";
 import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 import { SnapshotHandler } from "../../services/raft-node/src/snapshots/snapshot-handler";
 import { FailStop } from "./fail-stop";
 import { LeaseChecker } from "./lease-checker";
-import type { ReachedStates } from "./marks";
+import type { ReachedStates } from "./rare-states";
 import { MemberObserver } from "./member-observer";
 import { PausableProcess } from "./pausable-process";
 import type { ProcessClock } from "./process-clock";
 import { ProposalChecker } from "./proposal-checker";
 import type { SimulatedMemberOptions } from "./simulated-member-options";
-import { SimulatedThread, type ThreadSpeed } from "./slow-lane";
+import { SimulatedThread, type ThreadSpeed } from "./simulated-thread";
 import { LARGE_LIMITS } from "./small-limits";
 import type { CrashPoint } from "./crash-point";
 import type { SimulatedStart } from "./simulated-start";

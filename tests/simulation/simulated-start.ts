@@ -1,6 +1,6 @@
 import type { LogStorage, SlottedAnchor } from "@quorate/storage";
 import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";
-import type { HoldMarkerStore } from "../../services/raft-node/src/apply/hold-mark";
+import type { HoldMarkerStore } from "../../services/raft-node/src/apply/hold-marker";
 import type { StartDecision } from "../../services/raft-node/src/startup/start-up";
 
 /** The opened storage, and how the process has decided to start. */

@@ -10,7 +10,7 @@ import {
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import { etcdserverpb, saturatingNumber, signedId, type mvccpb, type WireInt64 } from "@quorate/protocol";
 import type { WatchSink, WatchStream } from "../../services/kv-gateway/src/api/watch/watch-stream";
-import { ResponseJoiner } from "../../services/kv-gateway/testing/answer-joiner";
+import { ResponseJoiner } from "../../services/kv-gateway/testing/response-joiner";
 import type { KeySpan } from "../consistency/checkers/history";
 import { HistoryViolation } from "../consistency/checkers/violation";
 import type { WatchRecord } from "../consistency/checkers/watches";

@@ -1,4 +1,4 @@
-import type { RareState } from "./marks";
+import type { RareState } from "./rare-states";
 import type { FaultCounts } from "./nemesis";
 
 /** The results of one seed that broke no guarantee. */

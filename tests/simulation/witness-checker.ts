@@ -1,6 +1,6 @@
 import type { Configuration, MemberId } from "@quorate/raft";
 import { HistoryViolation } from "../consistency/checkers/violation";
-import type { ReachedStates } from "./marks";
+import type { ReachedStates } from "./rare-states";
 import type { SimulatedMember } from "./simulated-member";
 import type { SimulatedWitness } from "./simulated-witness";
 

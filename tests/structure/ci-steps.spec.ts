@@ -113,7 +113,7 @@ const WAIT = { withinMs: 30_000 };
       "tests/shared/unused.ts": "",
       "tests/shared/data.json": "",
       "tests/two/two.ts": 'read(join(root, "docs", page));',
-      "tests/mutants/hunt.ts": "",
+      "tests/mutants/mutant-runner.ts": "",
       "infra/README.md": "",
       "docs/page.md": "",
       "NEWS.md": "",
@@ -147,7 +147,7 @@ const WAIT = { withinMs: 30_000 };
       declareSteps(
         "steps_use tests/one/one.spec.ts; check one work one",
         "steps_use tests/two; beside check two work two; join_steps",
-        "steps_use tests/mutants/hunt.ts; check mutants work mutants",
+        "steps_use tests/mutants/mutant-runner.ts; check mutants work mutants",
       );
       expect(await call("--all")).toMatchObject({ exitCode: 0, ran: ALL });
       appendFileSync(path(file), "\n");

@@ -22,7 +22,7 @@ import { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 import type { NodeView } from "../../services/raft-node/src/messages/raft-messages";
 import { FeedServer } from "../../services/raft-node/src/watch-feed/feed-server";
 import { FeedSource } from "../../services/raft-node/src/watch-feed/feed-source";
-import { RetainedHistory } from "../../services/raft-node/src/watch-feed/kept-history";
+import { RetainedHistory } from "../../services/raft-node/src/watch-feed/retained-history";
 import { Fanout } from "../../services/watch-fanout/src/fanout";
 import { countCopies } from "../harness/byte-copies";
 

@@ -32,7 +32,7 @@ import {
   type WantsTimestamps,
 } from "./manifest";
 import { decodeLineageBlob } from "./migrations/lineage-blob";
-import { SegmentDirectories } from "./piece-folders";
+import { SegmentDirectories } from "./segment-directories";
 import { unusableBackupIds } from "./removal-plan";
 import { findCoveredBackups } from "./stream";
 

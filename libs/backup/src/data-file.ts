@@ -3,7 +3,7 @@ import { promisify } from "node:util";
 import { constants, zstdCompress, zstdDecompress } from "node:zlib";
 import type { BackupKey } from "./backup-key";
 import { BackupCorruptError, BackupFormatError, BackupKeyError } from "./errors";
-import { mapAhead } from "./overlapped";
+import { mapAhead } from "./map-ahead";
 
 /*
  * The format of a backup's data. Numbers are big endian.

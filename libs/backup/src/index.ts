@@ -1,4 +1,4 @@
-export { findSurroundingBackups } from "./access-point";
+export { findSurroundingBackups } from "./surrounding-backups";
 export { BackupCatalog } from "./backup-catalog";
 export { BackupKey } from "./backup-key";
 export { listClusterNames } from "./backup-listing";
@@ -30,7 +30,7 @@ export {
 } from "./errors";
 export { branchesOf, FIRST_BRANCH, groupIntoHistories, lastBackupTime, type History } from "./histories";
 export { inParallel } from "./in-parallel";
-export { planFromTarget, readWithFallback, type ListedTarget } from "./judge-target";
+export { planFromTarget, readWithFallback, type ListedTarget } from "./plan-from-target";
 export type { Branch } from "./lineage";
 export {
   BACKUP_FORMAT,
@@ -47,7 +47,7 @@ export {
   type StreamPosition,
 } from "./manifest";
 export { planMerge } from "./merge-plan";
-export { mergeBackups, readChain, readLastOfChain } from "./pieces";
+export { mergeBackups, readChain, readLastOfChain } from "./segments";
 export { chainInStream, isSameStream, type BackupLink } from "./stream";
 export { planDiscard, planExpiry, unusableBackupIds } from "./removal-plan";
 export { rememberedBackupsAt, toRememberedBackups } from "./remembered-backups";

@@ -4,7 +4,7 @@ import type { BackupKey } from "./backup-key";
 import { BackupCorruptError, BackupFormatError, BackupKeyError } from "./errors";
 import { HISTORY_FIELDS, type BackupLineage } from "./lineage";
 import { upgradeManifest, type HistoryLabel } from "./migrations/upgrade-manifest";
-import { coarseTimestamps, NUMBERS_PER_TIMESTAMP, packTimestamps, unpackTimestamps, type RevisionTimestamp } from "./packed-marks";
+import { coarseTimestamps, NUMBERS_PER_TIMESTAMP, packTimestamps, unpackTimestamps, type RevisionTimestamp } from "./packed-timestamps";
 import { isSealValid, appendSeal } from "./seal";
 
 export type BackupKind = "full" | "incremental";

@@ -4,7 +4,7 @@ import { SampleStream, type SampleState } from "../testing/sample-stream";
 import { BackupCatalog } from "./backup-catalog";
 import { requireChain, chainTo } from "./chain";
 import { planMerge } from "./merge-plan";
-import { mergeBackups } from "./pieces";
+import { mergeBackups } from "./segments";
 import { planRetention } from "./retention";
 
 jest.mock("node:zlib", () =>

@@ -6,7 +6,7 @@ import { BackupKey } from "./backup-key";
 import { requireChain, chainTo } from "./chain";
 import type { Manifest } from "./manifest";
 import { planMerge } from "./merge-plan";
-import { mergeBackups } from "./pieces";
+import { mergeBackups } from "./segments";
 import { planRetention } from "./retention";
 import { chainInStream, findCoveredBackups, isInStream } from "./stream";
 

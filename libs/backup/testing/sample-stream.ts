@@ -3,7 +3,7 @@ import { BackupRepository } from "../src/backup-repository";
 import type { BlobStore } from "../src/blobs/blob-store";
 import type { BackupChain } from "../src/chain";
 import type { BackupRecord, Manifest } from "../src/manifest";
-import { readChain } from "../src/pieces";
+import { readChain } from "../src/segments";
 import { sampleEnd, sampleHead, NOON } from "./sample-backups";
 
 /** A state of the made-up cluster. */

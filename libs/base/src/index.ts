@@ -23,7 +23,7 @@ export * from "./heap";
 export * from "./histogram";
 export * from "./invariant";
 export * from "./joined-bytes";
-export * from "./lent-memory";
+export * from "./buffer-recycling";
 export * from "./parcel";
 export * from "./printable";
 export * from "./prng";

@@ -37,11 +37,11 @@ export {
   keepOrWriteCredentials,
   writeNewCredentials,
 } from "./config/credential-files";
-export { NatsProxy } from "./entrance/nats-entrance";
-export { hasSeveralAddresses, reachableUrls } from "./entrance/default-host";
+export { NatsProxy } from "./proxy/nats-proxy";
+export { hasSeveralAddresses, reachableUrls } from "./proxy/default-host";
 export type { BrokerRoutes } from "./peers/broker-routes";
-export { ClusterNameListener } from "./peers/callers";
-export { ServerInfoReader } from "./peers/greeting";
+export { ClusterNameListener } from "./peers/cluster-name-listener";
+export { ServerInfoReader } from "./peers/server-info-reader";
 export { reasonForRelayInFiles, directRoutes } from "./peers/direct-routes";
 export {
   usesGeneratedCertificates,
@@ -55,4 +55,4 @@ export { PEER_CLIENT_FLAGS, PEER_FLAGS, createPeerDialer, peerWeaknesses } from 
 export { relayedRoutes } from "./peers/relayed-routes";
 export { brokerEnvironment, parseBrokerLogLine, BrokerProcess } from "./process/broker-process";
 export { BrokerWatchdog } from "./process/broker-watchdog";
-export { ApplicationInboxes } from "./entrance/application-inboxes";
+export { ApplicationInboxes } from "./proxy/application-inboxes";

@@ -8,7 +8,7 @@ export {
   type WatchConnectionDependencies,
   type WatchConnectionOptions,
 } from "./calls/watch-connection";
-export { discoverClusterNames, type DiscoveryOptions } from "./connection/clusters-heard";
+export { discoverClusterNames, type DiscoveryOptions } from "./connection/discover-cluster-names";
 export { identifyFailure } from "./failure";
 export { rangeRequest } from "./kv/requests";
 export { transactionRequest } from "./kv/transaction";

@@ -66,7 +66,7 @@ import { Mutex } from "./recipes/mutex";
 import type { RecipeOptions } from "./recipes/recipe-dependencies";
 import { rangePages, rejectIfPrefix, type ListOptions, type RangeCall } from "./kv/range-pages";
 import { isRefusal } from "./calls/refusals";
-import { retryWithBackoff } from "./calls/repeat";
+import { retryWithBackoff } from "./calls/retry-with-backoff";
 import {
   deleteRangeRequest,
   putRequest,
@@ -106,7 +106,7 @@ import { Session } from "./session/session";
 import { Markers } from "./transact/markers";
 import type { TransactDependencies } from "./transact/attempts";
 import { Contention } from "./transact/contention";
-import { KeyQueues } from "./transact/key-turns";
+import { KeyQueues } from "./transact/key-queues";
 import { transact, TRANSACT, type TransactOptions } from "./transact/transact";
 import type { Transaction } from "./transact/transaction-scope";
 import {

@@ -36,4 +36,4 @@ export { snapshotStatus, type SnapshotStatus } from "./snapshot/snapshot-status"
 export { fileHash, type FileHash } from "./snapshot/file-hash";
 export { firstLog } from "./restore/first-log";
 export { writeRestoredDatabase, type RestoreRequest } from "./restore/restored-database";
-export { createStaleMarker, detectStaleness, type Staleness } from "./restore/stale-mark";
+export { createStaleMarker, detectStaleness, type Staleness } from "./restore/stale-marker";

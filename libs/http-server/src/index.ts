@@ -10,7 +10,7 @@ export {
 } from "./http-exchange";
 export { createHttp1Server } from "./http1-server";
 export { ensureAddressesFree, listenOn, ListenError } from "./listen";
-export { createGetRouter, requestPath } from "./page-handler";
+export { createGetRouter, requestPath } from "./get-router";
 export {
   brokerCheck,
   synchronousCheck,
@@ -18,6 +18,6 @@ export {
   type HealthCheck,
   type HealthResultCallback,
 } from "./probes/health-check";
-export { ProbeServer, probeServerOptions } from "./probes/page-server";
-export { healthRoute, probeRoutes, runHealthChecks } from "./probes/probe-pages";
+export { ProbeServer, probeServerOptions } from "./probes/probe-server";
+export { healthRoute, probeRoutes, runHealthChecks } from "./probes/probe-routes";
 export { registerProcessMetrics } from "./probes/process-metrics";

@@ -2,7 +2,7 @@
 import type { Problem } from "./advice";
 import type { BasicOverview, Overview } from "./overview";
 import type { ServiceCounts } from "./processes";
-import { assessQuorum } from "./reserve";
+import { assessQuorum } from "./quorum-status";
 
 /** The `subject` of the findings about fault tolerance. */
 export const FAULT_TOLERANCE = "fault tolerance";

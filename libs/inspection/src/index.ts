@@ -12,7 +12,7 @@ export * from "./processes";
 export * from "./queues";
 export * from "./quota-problems";
 export * from "./quotas";
-export * from "./reserve";
+export * from "./quorum-status";
 export * from "./service-problems";
 export * from "./sites";
 export * from "./timeline";

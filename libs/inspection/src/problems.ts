@@ -31,7 +31,7 @@ import {
 import type { OwnedCredential } from "./processes";
 import { queueProblems } from "./queue-problems";
 import { fullQuotaProblems } from "./quota-problems";
-import { linkProblem, assessQuorum } from "./reserve";
+import { linkProblem, assessQuorum } from "./quorum-status";
 import { credentialProblem, lostBrokerProblem, serviceProblems } from "./service-problems";
 import { isShownAsVoter } from "./shown-role";
 import { standbySiteProblems } from "./sites";

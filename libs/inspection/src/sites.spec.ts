@@ -1,6 +1,6 @@
 import { sampleState } from "../testing/sample-machine";
 import type { MachineFacts, MemberOverview } from "./overview";
-import { linkProblem, assessQuorum } from "./reserve";
+import { linkProblem, assessQuorum } from "./quorum-status";
 import { groupBySite, siteText } from "./sites";
 
 function member(id: string, site?: string, machine: Partial<MachineFacts> = {}): MemberOverview {

@@ -2,7 +2,7 @@ import { isStandby, standbySitesOf } from "@quorate/quorum";
 import type { Problem } from "./advice";
 import { numberText } from "./amounts";
 import type { MemberOverview } from "./overview";
-import { isUp, assessQuorum } from "./reserve";
+import { isUp, assessQuorum } from "./quorum-status";
 import { isShownAsVoter } from "./shown-role";
 import { summarizeWitness } from "./witness";
 

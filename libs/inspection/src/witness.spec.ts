@@ -1,7 +1,7 @@
 import { sampleState } from "../testing/sample-machine";
 import type { MemberOverview, WitnessFacts } from "./overview";
 import { findProblems } from "./problems";
-import { assessQuorum } from "./reserve";
+import { assessQuorum } from "./quorum-status";
 import { groupBySite } from "./sites";
 import { witnessProblem } from "./witness";
 

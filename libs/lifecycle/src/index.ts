@@ -2,7 +2,7 @@ export { forceReplacesPeerUrls, membersToDial, urlsAfterRecovery, watchedUrls } 
 export * from "./advice";
 export { areAllBackupsIgnored, initialMemberResponse } from "./bootstrap";
 export * from "./data-directory";
-export * from "./facts";
+export * from "./inputs";
 export { reportForAwaitedVoter } from "./join";
 export {
   advertisedPeerUrls,

@@ -1,6 +1,6 @@
 import type { Lineage } from "@quorate/lineage";
 import type { StartWarning, RefusalReason, WaitReason } from "./advice";
-import type { BrokerNetwork, HostQuery, UnfinishedWork } from "./facts";
+import type { BrokerNetwork, HostQuery, UnfinishedWork } from "./inputs";
 import type { Identity, MemberRecord } from "./record";
 
 /** What a starting member does next. Each step is idempotent, so the next start resumes where a killed one has ended. */

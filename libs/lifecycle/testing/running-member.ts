@@ -1,4 +1,4 @@
-import type { Flags, PeerLeaderNotice, ReviewInput } from "../src/facts";
+import type { Flags, PeerLeaderNotice, ReviewInput } from "../src/inputs";
 import { ACTIVE_RECORD, applyChange, type Addresses, type MemberRecord } from "../src/record";
 import { review, type Review } from "../src/running";
 import { FLAGS } from "./starting-member";

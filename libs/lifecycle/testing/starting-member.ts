@@ -1,5 +1,5 @@
 import { describeRefusal, describeWait, startWarningText } from "../src/advice";
-import type { QueryResponses, StartInput, Flags, DiskState, PeerServerInfo, PeerLeaderNotice, OwnData } from "../src/facts";
+import type { QueryResponses, StartInput, Flags, DiskState, PeerServerInfo, PeerLeaderNotice, OwnData } from "../src/inputs";
 import { ACTIVE_RECORD, NO_RECORD, type Identity, type MemberRecord, type Retired } from "../src/record";
 import { decide } from "../src/start";
 import type { Step } from "../src/step";

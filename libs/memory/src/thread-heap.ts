@@ -2,8 +2,8 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import { backgroundClock } from "@quorate/base";
-import { GcScheduler, type GcKind, type GcSchedulerOptions } from "./heap-keeper";
-import { SharedMemoryStats, type ThreadName } from "./memory-cells";
+import { GcScheduler, type GcKind, type GcSchedulerOptions } from "./gc-scheduler";
+import { SharedMemoryStats, type ThreadName } from "./shared-memory-stats";
 
 /** The budget of a process, which Node passes as environment data to every thread that starts later. */
 interface SharedBudget extends GcSchedulerOptions {

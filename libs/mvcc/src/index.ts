@@ -1,5 +1,5 @@
-export { isDeletionTooLarge, isTxnTooLarge, type ResponseSizeLimits } from "./transactions/answer-bytes";
-export { ResponseBudget } from "./ranges/answer-room";
+export { isDeletionTooLarge, isTxnTooLarge, type ResponseSizeLimits } from "./transactions/response-size";
+export { ResponseBudget } from "./ranges/response-budget";
 export { ByteReader } from "./rows/byte-reader";
 export { ByteWriter } from "./rows/byte-writer";
 export {
@@ -23,7 +23,7 @@ export { CountedView } from "./counts/counted-view";
 export { EVENT_ROW_BYTES, EventRecorder, type EventRecorderOptions } from "./history/event-recorder";
 export { readRangeEvents, type EventStore } from "./history/range-events";
 export { NO_END } from "./model/key-intervals";
-export { RepeatedChangeTracker } from "./history/simple-revisions";
+export { RepeatedChangeTracker } from "./history/repeated-change-tracker";
 export { decodeEventRow, EventFormatError, mainOfEventRowKey } from "./rows/event-row";
 export { KeyValueHash, rowWork, type IncrementalHash } from "./history/hash-kv";
 export { leaseOfLatest, liveKeyValueBytes } from "./rows/latest-row";
@@ -45,7 +45,7 @@ export { keyLengthOf, PackedKeyValue, valueLengthOf } from "./model/packed-key-v
 export { UnreadValue } from "./model/unread-value";
 export { rollbackTo } from "./sessions/rollback";
 export { checkTxn, choosePath, runTxn, type TxnPath } from "./transactions/txn";
-export { OperationRunner, withoutPrevKv, type TxnStore } from "./transactions/operations";
+export { OperationRunner, withoutPrevKv, type TxnStore } from "./transactions/operation-runner";
 export { UnreadRangeReader, unreadResponse, type CurrentStore } from "./ranges/unread-range";
 export { isReadOnlyTxn, isSerializableTxn, mayPut } from "./model/txn-kind";
 export * from "./model/types";

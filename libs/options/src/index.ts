@@ -53,7 +53,7 @@ export {
   PROBE_OPTIONS,
   SERVICE_OPTIONS,
 } from "./service-options";
-export { explainError, describeFileError } from "./system-reason";
+export { explainError, describeFileError } from "./file-errors";
 export {
   checkClientCertificates,
   checkTlsSettings,

@@ -12,7 +12,7 @@ import {
   type LeaderNotice,
   type Subjects,
 } from "@quorate/wire";
-import { describeProcess } from "./process-facts";
+import { describeProcess } from "./describe-process";
 
 export interface PresenceDependencies {
   readonly transport: Transport;

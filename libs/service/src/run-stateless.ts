@@ -10,7 +10,7 @@ import {
 } from "@quorate/options";
 import { instanceId, startLog, startTracing, type Logger, type Tracer } from "@quorate/telemetry";
 import type { DirectLinkProvider } from "@quorate/transport";
-import { createClientDirectLink } from "./direct/direct-way";
+import { createClientDirectLink } from "./direct/direct-link";
 import { onStopSignals, onUnexpectedError } from "./process-events";
 
 /** The exit codes of a stateless service. Invalid options give exit code 2, before anything is started. */

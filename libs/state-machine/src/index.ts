@@ -1,5 +1,5 @@
 export { StateMachine, type StateMachineDependencies, type StateMachineOptions } from "./state-machine";
-export { RESPONSE_BYTES_MAX, REQUEST_BYTES_LIMIT } from "./answer-limits";
+export { RESPONSE_BYTES_MAX, REQUEST_BYTES_LIMIT } from "./response-limits";
 export * from "./apply-reports";
 export { withoutTokenKey } from "./auth-row";
 export * from "./cluster-version";
@@ -36,7 +36,7 @@ export { PrefixTable, type PrefixEntry } from "./quotas/prefix-table";
 export * from "./quotas/quota";
 export { storedQuotas } from "./quotas/quota-rows";
 export { PAGE_QUOTAS_MAX } from "./quotas/quota-page";
-export type { RestoreBootstrap } from "./restoring/founding";
+export type { RestoreBootstrap } from "./restoring/restore-bootstrap";
 export { NO_AUTH_OR_QUOTAS, withAccessRows, type AuthAndQuotas } from "./restoring/restored-access";
 export { RESTORED_LEASE_TTL_SECONDS } from "./restoring/restored-leases";
 export type { RestoredRows, RestoringStore } from "./restoring/restoring-store";

@@ -18,7 +18,7 @@ import {
   type WriteSession,
 } from "@quorate/mvcc";
 import type { Alarms } from "./alarms";
-import { RESPONSE_LIMITS } from "./answer-limits";
+import { RESPONSE_LIMITS } from "./response-limits";
 import type { AuthStore } from "./auth-row";
 import { isClientWrite } from "./client-write";
 import { authorizeCommand, type CallerAccess } from "./command-access";

@@ -1,4 +1,4 @@
-export { DatabaseReadLock } from "./database-share";
+export { DatabaseReadLock } from "./database-read-lock";
 export { engine as loadEngine } from "./engine";
 export { repairOverlaidCopy } from "./overlaid-copy";
 export { processorLevel } from "./portable/processor";

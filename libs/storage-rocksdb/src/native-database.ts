@@ -8,7 +8,7 @@ import {
 } from "@quorate/storage";
 import type * as binding from "@nxtedition/rocksdb/binding";
 import { makeDirectory } from "@quorate/files";
-import type { DatabaseReadLock } from "./database-share";
+import type { DatabaseReadLock } from "./database-read-lock";
 import { engine } from "./engine";
 import { FileGuard } from "./file-guard";
 import { toOpenError, toReadError, toWriteError } from "./native-errors";

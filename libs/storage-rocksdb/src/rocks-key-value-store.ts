@@ -10,7 +10,7 @@ import type {
 import type { ColumnOptions } from "@nxtedition/rocksdb/binding";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { DatabaseReadLock } from "./database-share";
+import type { DatabaseReadLock } from "./database-read-lock";
 import { NativeDatabase, type NativeBatch } from "./native-database";
 import { QUARANTINE_PREFIX } from "./overlaid-copy";
 import { SPARE_SUFFIX } from "./wal-guard";

@@ -6,7 +6,7 @@ import type { LogIndex } from "@quorate/raft";
 import { type KeyValueStore, type SnapshotStorage } from "@quorate/storage";
 import { invariant } from "@quorate/base";
 import { syncDirectoryAsync, makeDirectory } from "@quorate/files";
-import type { DatabaseReadLock } from "./database-share";
+import type { DatabaseReadLock } from "./database-read-lock";
 import { RocksKeyValueStore, type RocksKeyValueStoreOptions } from "./rocks-key-value-store";
 
 export interface RocksSnapshotStorageOptions<Column extends string> extends Omit<

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import { CLOSED, DatabaseReadLock, OPEN } from "./database-share";
+import { CLOSED, DatabaseReadLock, OPEN } from "./database-read-lock";
 import { RocksKeyValueStore } from "./rocks-key-value-store";
 import { SharedStoreReader } from "./shared-store-reader";
 

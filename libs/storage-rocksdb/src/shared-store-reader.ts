@@ -1,5 +1,5 @@
 import type { KeyValueStore } from "@quorate/storage";
-import type { DatabaseReadLock } from "./database-share";
+import type { DatabaseReadLock } from "./database-read-lock";
 import { NativeDatabase } from "./native-database";
 
 /** The operations on a store of another thread. */

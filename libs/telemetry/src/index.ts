@@ -1,4 +1,4 @@
-export { guardTelemetry, onTelemetryFailure, telemetryFailed, type TelemetryPart } from "./contain";
+export { guardTelemetry, onTelemetryFailure, telemetryFailed, type TelemetryPart } from "./guard-telemetry";
 export { EXPORT_FAILURES } from "./export-failures";
 export { instanceId } from "./instance-id";
 export { droppedLogLines } from "./log-output";

@@ -1,6 +1,6 @@
 // Exports metrics over OTLP. An export reads them in Prometheus's text format, as a scrape does. So requests cost nothing extra, and scrapes and exports show the same. Besides, a gateway gets its member's metrics only as text.
 import { backgroundClock, pause } from "@quorate/base";
-import { telemetryFailed } from "./contain";
+import { telemetryFailed } from "./guard-telemetry";
 
 /** Passes the text of `/metrics` to `done`. */
 export type MetricSource = (done: (text: string) => void) => void;

@@ -9,7 +9,7 @@ import {
   type SpanContext,
   type Tracer as ApiTracer,
 } from "@opentelemetry/api";
-import { guardTelemetry, telemetryFailed } from "./contain";
+import { guardTelemetry, telemetryFailed } from "./guard-telemetry";
 import type { Sampler } from "./sampling";
 import { formatTraceContext, traceIdsOf, type TraceContext } from "./trace-context";
 import type { Span, SpanAttributes, SpanOptions, Tracer } from "./tracer";

@@ -1,6 +1,6 @@
 import { BatchSpanProcessor, type SpanExporter, type SpanProcessor } from "@opentelemetry/sdk-trace";
 import { asError } from "@quorate/base";
-import { telemetryFailed } from "./contain";
+import { telemetryFailed } from "./guard-telemetry";
 import type { Batching } from "./otlp-settings";
 
 /** `ExportResultCode.FAILED`, whose package is no direct dependency. */

@@ -1,4 +1,4 @@
-import { onTelemetryFailure } from "./contain";
+import { onTelemetryFailure } from "./guard-telemetry";
 import { EXPORT_FAILURES } from "./export-failures";
 import { ExportThread } from "./export-thread";
 import { instanceId } from "./instance-id";

@@ -1,4 +1,4 @@
-import { telemetryFailureListener } from "./contain";
+import { telemetryFailureListener } from "./guard-telemetry";
 import { EXPORT_FAILURES } from "./export-failures";
 import { otlpSettings, type ProcessName } from "./otlp-settings";
 import { createSampler, TracingConfigurationError, type Sampler } from "./sampling";

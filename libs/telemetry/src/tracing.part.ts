@@ -3,7 +3,7 @@ import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-proto";
 import { defaultResource, resourceFromAttributes } from "@opentelemetry/resources";
 import { AlwaysOnSampler, TracerProvider } from "@opentelemetry/sdk-trace";
 import { CollectorExporter } from "./collector-exporter";
-import { onTelemetryFailure, type TelemetryFailureListener } from "./contain";
+import { onTelemetryFailure, type TelemetryFailureListener } from "./guard-telemetry";
 import type { ExportFailures } from "./export-failures";
 import { exportFailureText } from "./exporter-options";
 import type { BatchedSignal, OtlpSettings } from "./otlp-settings";

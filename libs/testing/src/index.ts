@@ -1,5 +1,5 @@
 export { freePort } from "@quorate/programs";
-export { boundaryValues } from "./around";
+export { boundaryValues } from "./boundary-values";
 export { freeze } from "./freeze";
 export {
   parseCommand,
@@ -15,4 +15,4 @@ export * from "./nats-server";
 export type { ExportedLog, ExportedMetric, ExportedSpan } from "./otlp-messages";
 export { TraceCollector } from "./trace-collector";
 export { testCertificate, testKey, type TestCertificateName } from "./test-certificates";
-export { retainedBufferBytes, exhaustBufferPool } from "./kept-bytes";
+export { retainedBufferBytes, exhaustBufferPool } from "./retained-bytes";

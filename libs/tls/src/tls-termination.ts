@@ -12,7 +12,7 @@ import {
   type TlsVerifierDependencies,
   type TlsVerifierOptions,
   type TlsVerdict,
-} from "./tls-guard";
+} from "./tls-verifier";
 
 export interface TlsOptions extends TlsVerifierOptions {
   /** Whether clients need a certificate, signed by `files.trustedCa` or else by a CA that the system trusts. */

@@ -2,7 +2,7 @@ import { duplexPair } from "node:stream";
 import type { TlsRole } from "./certificate-chain";
 import { TlsDialer } from "./tls-dialer";
 import type { TlsFiles } from "./tls-files";
-import type { TlsVerifierOptions } from "./tls-guard";
+import type { TlsVerifierOptions } from "./tls-verifier";
 import { TlsTermination } from "./tls-termination";
 
 const VERSIONS = { minVersion: "TLSv1.2", maxVersion: "TLSv1.3" } as const;

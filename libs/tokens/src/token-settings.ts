@@ -1,6 +1,6 @@
 import { integer, matching, type BrokenRule } from "@quorate/options";
 import { JwtTokens, parseJwtSettings, TokenSettingsError, UnreadableKeyError } from "./jwt-tokens";
-import { RotatingJwtTokens } from "./renewed-jwt-tokens";
+import { RotatingJwtTokens } from "./rotating-jwt-tokens";
 import { SimpleTokens } from "./simple-tokens";
 import type { TokenDependencies, TokenProvider } from "./token-provider";
 

@@ -9,7 +9,7 @@ import { Subjects } from "@quorate/wire";
 import { createSigner } from "fast-jwt";
 import { parseClusterName } from "@quorate/protocol";
 import { JwtTokens, parseJwtSettings } from "./jwt-tokens";
-import { RotatingJwtTokens } from "./renewed-jwt-tokens";
+import { RotatingJwtTokens } from "./rotating-jwt-tokens";
 import { SimpleTokens } from "./simple-tokens";
 import type { TokenProvider } from "./token-provider";
 import { checkTokenSettings, newTokenProvider } from "./token-settings";

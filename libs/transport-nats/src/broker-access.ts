@@ -7,7 +7,7 @@ import type { Auth } from "nats";
 import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
 import { BrokerAccessError } from "./errors";
 import type { CredentialsFile, NatsTransportOptions } from "./options";
-import { RotatingSecret } from "./renewable";
+import { RotatingSecret } from "./rotating-secret";
 import { expiryOfJwt, inboxTokenForJwt } from "./user-jwt";
 import { UserKey } from "./user-key";
 

@@ -1,7 +1,7 @@
 import { splitLogin } from "@quorate/base";
 import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
 import { BrokerClosedError, BrokerUnreachableError } from "./errors";
-import { parseBrokerError, closeAfterHandshake, readBrokerFirstLine } from "./read-greeting";
+import { parseBrokerError, closeAfterHandshake, readBrokerFirstLine } from "./read-first-line";
 
 /** The INFO that a broker sends before a client logs in. */
 export interface BrokerInfo {

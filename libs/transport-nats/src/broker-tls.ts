@@ -14,8 +14,8 @@ import {
 } from "@quorate/tls";
 import type { TlsOptions } from "nats";
 import { BrokerAccessError } from "./errors";
-import { parseBrokerError, readBrokerFirstLine, type FirstLineOptions } from "./read-greeting";
-import { RotatingSecret } from "./renewable";
+import { parseBrokerError, readBrokerFirstLine, type FirstLineOptions } from "./read-first-line";
+import { RotatingSecret } from "./rotating-secret";
 
 /** Files in PEM format. */
 export interface BrokerTlsSettings {

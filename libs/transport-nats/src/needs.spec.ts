@@ -1,4 +1,4 @@
-import { isNeeded } from "./connect-patiently";
+import { isNeeded } from "./connect-with-retry";
 
 const NEEDS = { publish: ["q.c.raft.a.*", "q.c.leader"], subscribe: ["q.c.inbox.U.>"], probes: [] };
 

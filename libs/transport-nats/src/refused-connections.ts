@@ -3,7 +3,7 @@ import type { Clock } from "@quorate/base";
 import { DebugEvents, Events, type Status } from "nats";
 import type { BrokerTls } from "./broker-tls";
 import type { ClientInternals } from "./client-internals";
-import { parseBrokerError, readBrokerFirstLine } from "./read-greeting";
+import { parseBrokerError, readBrokerFirstLine } from "./read-first-line";
 
 const REFUSAL_MS = 250;
 /** The shortest time between two queries of the same broker, which logs each connection that it refuses. */

@@ -1,7 +1,7 @@
 export * from "./broker-link";
 export { DirectConnections } from "./direct/direct-connections";
 export type { DirectLinkOptions } from "./direct/direct-link";
-export { verifyProof, createProof } from "./direct/greeting";
+export { verifyProof, createProof } from "./direct/handshake";
 export type * from "./direct/peer-channels";
 export * from "./errors";
 export * from "./core/fragment";
@@ -15,4 +15,4 @@ export * from "./subject";
 export * from "./transport";
 export * from "./core/transport-core";
 export { isWildcardAddress, TcpChannels, type TcpChannelsOptions } from "./tcp/tcp-channels";
-export { TransferWindow } from "./part-pace";
+export { TransferWindow } from "./transfer-window";

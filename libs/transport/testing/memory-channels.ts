@@ -2,7 +2,7 @@ import { copyBytes, randomChance, randomInteger, type Clock, type Prng, type Sch
 import type { LinkReceiver } from "../src/broker-link";
 import type { Headers } from "../src/transport";
 import type { ChannelSecret, PeerChannel, PeerChannels } from "../src/direct/peer-channels";
-import { TransitQueue, type PoisonedBuffer } from "./lane";
+import { TransitQueue, type PoisonedBuffer } from "./transit-queue";
 import type { FaultPlan } from "./network-faults";
 
 export interface MemoryChannelsDependencies {

@@ -11,7 +11,7 @@ import type { BrokerLink, DirectLinkProvider } from "../src/broker-link";
 import { DirectLink, type DirectLinkOptions } from "../src/direct/direct-link";
 import type { Transport } from "../src/transport";
 import { TransportCore, type TransportCoreOptions } from "../src/core/transport-core";
-import { TransitQueue, PoisonedBuffer } from "./lane";
+import { TransitQueue, PoisonedBuffer } from "./transit-queue";
 import { MemoryLink, type RoutedMessage, type MemoryBroker } from "./memory-link";
 import { MemoryChannels } from "./memory-channels";
 import { FaultPlan, type NetworkFaults } from "./network-faults";

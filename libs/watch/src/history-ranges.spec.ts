@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
-import { create, event, HubHarness, singleKey, eventPosition } from "../testing/hub-bench";
+import { create, event, HubHarness, singleKey, eventPosition } from "../testing/hub-harness";
 import type { WatchCommand } from "./types";
 
 const between = (from: string, to: string): KeyRange => ({ key: utf8(from), rangeEnd: utf8(to) });

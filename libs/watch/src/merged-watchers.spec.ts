@@ -12,7 +12,7 @@ import {
   spec,
   stream,
   watcher,
-} from "../testing/hub-bench";
+} from "../testing/hub-harness";
 import type { SourceId, WatchCommand, WatchDelivery, WatchEvent } from "./types";
 import { WatchHub } from "./watch-hub";
 import { WatchSubscriber } from "./watch-subscriber";

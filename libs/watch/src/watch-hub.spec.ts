@@ -10,7 +10,7 @@ import {
   revision,
   stream,
   watcher,
-} from "../testing/hub-bench";
+} from "../testing/hub-harness";
 
 /** The rest of a query for a watcher of the key "a". */
 const OF_A = { ranges: [singleKey("a")], roomBytes: expect.any(Number) as number };

@@ -28,8 +28,8 @@
  */
 import { assertNever, invariant } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import { CatchUpScheduler } from "./catch-up-turns";
-import { DeliveryScheduler } from "./delivery-turns";
+import { CatchUpScheduler } from "./catch-up-scheduler";
+import { DeliveryScheduler } from "./delivery-scheduler";
 import { coveredBy, rangesToRead } from "./history-ranges";
 import { KeyPrefixes } from "./key-prefixes";
 import { MatchedWatchers } from "./matched-watchers";

@@ -13,7 +13,7 @@ import {
   spec,
   stream,
   watcher,
-} from "../testing/hub-bench";
+} from "../testing/hub-harness";
 import type { SourceId, WatchDelivery, WatchEvent, WatchItem } from "./types";
 import { WatchSubscriber } from "./watch-subscriber";
 

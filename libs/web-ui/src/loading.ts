@@ -10,7 +10,7 @@ import { createContext } from "preact";
 import { useContext, useEffect, useMemo, useState } from "preact/hooks";
 import { RefusedError, session } from "./gateway/requests";
 import { REQUIREMENTS, type Requirement, type Source } from "./gateway/source";
-import { ObservableValue, useObservable } from "./observed";
+import { ObservableValue, useObservable } from "./observable-value";
 
 export interface Live<T> {
   /** The last value. It stays after an error. */

@@ -4,7 +4,7 @@ export {
   encodeResponsePart,
   type ResponsePart,
   type ResponsePartRequest,
-} from "./node/answer-parts";
+} from "./node/response-parts";
 export * from "./etcd-api/auth";
 export * from "./subjects/broker-permissions";
 export * from "./log/commands";
@@ -25,18 +25,18 @@ export {
   type Corruption,
   type EffectDigest,
   type IntegrityMessage,
-} from "./log/integrity-note";
+} from "./log/integrity-message";
 export { encodeLeaseCheckpoint, encodeLeaseExpire } from "./log/lease-commands";
 export * from "./node/maintenance-requests";
 export * from "./node/member-waits";
 export * from "./node/batch-pace";
 export * from "./node/membership";
-export * from "./node/site-order";
+export * from "./node/site-change";
 export * from "./node/node-requests";
 export * from "./node/stamped-commands";
 export * from "./node/leader-loss";
 export * from "./node/leader-notice";
-export * from "./node/node-questions";
+export * from "./node/node-queries";
 export {
   decodeNodeStatus,
   encodeNodeStatus,
@@ -59,7 +59,7 @@ export {
 export * from "./peers/snapshot-chunks";
 export * from "./subjects/subjects";
 export * from "./etcd-api/watch-responses";
-export { wouldCompactionHelp, reservedStoreBytes, type StoreCapacity } from "./node/room";
+export { wouldCompactionHelp, reservedStoreBytes, type StoreCapacity } from "./node/store-capacity";
 export {
   decodeChunkPart,
   encodeChunkPart,

@@ -20,11 +20,11 @@ import { BackupWriter } from "./actors/backup-writer";
 import { ContinuousBackup } from "./actors/continuous-backup";
 import { DueRuns, type DueRunsOptions } from "./actors/due-runs";
 import { HistoryTracker } from "./actors/history-tracker";
-import { BackupRetention } from "./actors/old-backups";
-import { SegmentMerger } from "./actors/piece-merger";
-import { RevisionTimestamps } from "./actors/revision-marks";
+import { BackupRetention } from "./actors/backup-retention";
+import { SegmentMerger } from "./actors/segment-merger";
+import { RevisionTimestamps } from "./actors/revision-timestamps";
 import { TargetGuard } from "./actors/target-guard";
-import { TargetMonitor } from "./actors/target-watch";
+import { TargetMonitor } from "./actors/target-monitor";
 import { Verification, type VerificationDependencies } from "./actors/verification";
 
 import { AgentServer } from "./agent-server";

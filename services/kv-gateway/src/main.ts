@@ -1,6 +1,6 @@
 import { runStateless, serveOneCluster } from "@quorate/service";
 import { parseGatewayOptions } from "./options";
-import { parseHomeMemberId } from "./routing/home-search";
+import { parseHomeMemberId } from "./routing/home-member-resolver";
 import { startGateway } from "./wiring";
 
 runStateless("quorate-kv-gateway", parseGatewayOptions, (options, environment) => {

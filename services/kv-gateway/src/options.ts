@@ -21,7 +21,7 @@ import {
 import { QUORATE_VERSION } from "@quorate/telemetry";
 import { checkTokenSettings } from "@quorate/tokens";
 import { REQUEST_BYTES_LIMIT } from "@quorate/state-machine";
-import { DEFAULT_CLIENT_URL } from "./routing/home-search";
+import { DEFAULT_CLIENT_URL } from "./routing/home-member-resolver";
 import { AUDIT_SETTINGS, checkAuditSettings } from "./settings/audit-settings";
 import { AUTH_SETTINGS } from "./settings/auth-settings";
 import { ACCESS_SETTINGS } from "./settings/access-settings";

@@ -17,7 +17,7 @@ import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import { parseClusterName } from "@quorate/protocol";
 import { GatewayAudit } from "./monitoring/gateway-audit";
 import type { MemberLiveness } from "./monitoring/health-checks";
-import { parseHomeMemberId, HomeMemberResolver } from "./routing/home-search";
+import { parseHomeMemberId, HomeMemberResolver } from "./routing/home-member-resolver";
 import { apiMethods } from "./operations/methods";
 import { redactQuoted, type FailureListener } from "./call/request-failure";
 import { Gateway } from "./gateway";
@@ -25,7 +25,7 @@ import { openAddresses, warnOfOpenAddresses } from "./monitoring/open-addresses"
 import { ClientPorts } from "./front/client-port/client-ports";
 import { httpApi } from "./front/http/http-api";
 import { loadThread } from "./threads/load-thread";
-import { bundledWebUi } from "./front/http/page-code";
+import { bundledWebUi } from "./front/http/web-ui-code";
 import type { CertificateFiles } from "./monitoring/certificates";
 import { type InspectionDependencies, startInspection } from "./monitoring/start-inspection";
 import { QueueGroupClients } from "./monitoring/queue-group-clients";

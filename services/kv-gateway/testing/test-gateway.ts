@@ -8,7 +8,7 @@ import type { Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
 import { Gateway, type GatewayOptions } from "../src/gateway";
 import { parseGatewayOptions } from "../src/options";
-import { memberId } from "./bench";
+import { memberId } from "./routing-harness";
 import { ScriptedNode } from "./scripted-node";
 
 export interface TestGateway {

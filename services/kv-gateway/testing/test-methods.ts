@@ -1,7 +1,7 @@
 import { systemClock } from "@quorate/base";
 import { MetricRegistry } from "@quorate/telemetry";
 import type { Gateway } from "../src/gateway";
-import type { Authenticator } from "../src/middleware/auth/login";
+import type { Authenticator } from "../src/middleware/auth/authenticator";
 import { CallMeters } from "../src/middleware/metrics/call-meters";
 import { apiMethods, type ApiMethods } from "../src/operations/methods";
 

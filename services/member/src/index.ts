@@ -1,14 +1,14 @@
 export { localNatsUrl, NATS_PORTS } from "./broker/nats-port";
-export { isUsableUrl } from "./broker/peer-keeper";
+export { isUsableUrl } from "./broker/peer-tracker";
 export { validityFinding } from "./check/certificates";
 export { gatewayCheckPlan, memberCheckPlan, nodeCheckPlan, serviceCheckPlan, type CheckPlan } from "./check/check-plan";
 export { checkClocks } from "./check/clocks";
 export { runChecks } from "./check/run-checks";
 export { SHIPPED_VERSIONS, oldProgramAdvice } from "./check/versions";
-export { fenceOffEtcd } from "./folder/etcd-fence";
-export { defaultDirectories, localCredentials, memberLogin, type MemberUser } from "./folder/member-login";
+export { fenceOffEtcd } from "./data-directory/etcd-fence";
+export { defaultDirectories, localCredentials, memberLogin, type MemberUser } from "./data-directory/member-login";
 export { parseBrokerName } from "./joining/broker-names";
-export { checkInitialMembers } from "./options/founder-check";
+export { checkInitialMembers } from "./options/initial-member-check";
 export { goBoolean, goDurationMs } from "./options/go-values";
 export { parseMemberOptions } from "./options/member-options";
 export { natsWeaknesses } from "./options/nats-access";
@@ -16,8 +16,8 @@ export { runMember } from "./run-member";
 export { checkTakeover } from "./check/check-takeover";
 export { becomeUserOfEtcd } from "./takeover/etcd-user";
 export { prepareTakeover } from "./takeover/prepare";
-export { lockHolder } from "./folder/lock-holder";
-export { becomeUser, ownerOf, type Owner } from "./folder/owner";
+export { lockHolder } from "./data-directory/lock-holder";
+export { becomeUser, ownerOf, type Owner } from "./data-directory/owner";
 export {
   applyRestoreIntent,
   readRestoreIntent,
@@ -26,8 +26,8 @@ export {
   stageRecoveryFrom,
   writeRestoreIntent,
   type RestoreRecoveryIntent,
-} from "./recovery/recovery-order";
+} from "./recovery/recovery-intent";
 export { decodeRetiredCopy, RETIRED_COPY } from "./recovery/retired-copy";
-export { hasRestoreMarker } from "./takeover/seen-restore";
-export { KEEP_REVISIONS_FILE } from "./takeover/restored-folder";
-export { isEtcdFencedOff } from "./folder/etcd-fence";
+export { hasRestoreMarker } from "./takeover/restore-marker";
+export { KEEP_REVISIONS_FILE } from "./takeover/restored-directory";
+export { isEtcdFencedOff } from "./data-directory/etcd-fence";

@@ -12,9 +12,9 @@ import { startFanout } from "@quorate/watch-fanout";
 import { respondingMember, isWatchStream } from "@quorate/wire";
 import { createMemberDirectLink } from "@quorate/service";
 import { peerUrlsWithoutCertificates, peerWeaknesses } from "@quorate/broker";
-import { configuredDataDir, writeMember } from "@quorate/member-folder";
+import { configuredDataDir, writeMember } from "@quorate/member-directory";
 import { redirectClientsOnQuorumLoss } from "./broker/quorum-loss";
-import { PeerTracker } from "./broker/peer-keeper";
+import { PeerTracker } from "./broker/peer-tracker";
 import { Redialler } from "./broker/redialler";
 import {
   directHosts,
@@ -22,12 +22,12 @@ import {
   gatewayOptionsOf,
   type MemberSettings,
 } from "./settings/service-options";
-import { fenceOffEtcd } from "./folder/etcd-fence";
+import { fenceOffEtcd } from "./data-directory/etcd-fence";
 import { MemberHost, type MemberHostDependencies } from "./lifecycle/member-host";
 import type { MemberOptions } from "./options/member-options";
 import { applicationUrls, natsWeaknesses } from "./options/nats-access";
-import type { ServiceManagerNotifier } from "./status/service-notices";
-import { markRestore } from "./takeover/seen-restore";
+import type { ServiceManagerNotifier } from "./status/service-manager-notifier";
+import { markRestore } from "./takeover/restore-marker";
 import { markStaleDatabase } from "./takeover/stale-database";
 import { publishedCheck, voteCheck } from "./status/ready-checks";
 

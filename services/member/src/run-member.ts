@@ -6,7 +6,7 @@ import { loadEngine, startExitCode } from "@quorate/raft-node";
 import { startLog, type Logger } from "@quorate/telemetry";
 import { parseMemberOptions, type ParsedMemberOptions } from "./options/member-options";
 import { MemberProcess } from "./member-process";
-import { ServiceManagerNotifier } from "./status/service-notices";
+import { ServiceManagerNotifier } from "./status/service-manager-notifier";
 
 /** Runs this process as a member. The process ends with the member. */
 export async function runMember(argv: readonly string[], env: Environment): Promise<void> {

@@ -1,7 +1,7 @@
-import type { EtcdTool } from "./called-name";
+import type { EtcdTool } from "./invoked-name";
 import { toolExitCode } from "./etcd-tools/tool-failures";
 import { toolProgram } from "./etcd-tools/tool-programs";
-import { normalizeToolArgs } from "./etcd-tools/tool-words";
+import { normalizeToolArgs } from "./etcd-tools/tool-args";
 import { quorateProgram } from "./program";
 import { runProgram } from "./run-program";
 

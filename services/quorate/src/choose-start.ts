@@ -1,5 +1,5 @@
-import { toQuorateArgs, type InvokedName, type EtcdTool } from "./called-name";
-import { normalizeEtcdctlArgs } from "./endpoints/etcdctl-words";
+import { toQuorateArgs, type InvokedName, type EtcdTool } from "./invoked-name";
+import { normalizeEtcdctlArgs } from "./endpoints/etcdctl-args";
 import { SERVICES, type Service } from "./run-service";
 
 /** The commands for a running cluster, in the order of the help text. */

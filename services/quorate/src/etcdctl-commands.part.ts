@@ -1,5 +1,5 @@
 import { kvCommands } from "./etcdctl-commands";
-import { buildProgram } from "./program-of";
+import { buildProgram } from "./build-program";
 import { runProgram } from "./run-program";
 import { explainUsageErrors } from "./usage-errors";
 

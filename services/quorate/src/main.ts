@@ -1,6 +1,6 @@
 import { enableCompileCache } from "node:module";
 import { join } from "node:path";
-import { invokedName, nameProcess } from "./called-name";
+import { invokedName, nameProcess } from "./invoked-name";
 import { chooseStart } from "./choose-start";
 import { runService } from "./run-service";
 import { limitYoungGeneration } from "./young-generation";

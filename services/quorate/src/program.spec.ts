@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { normalizeEtcdctlArgs } from "./endpoints/etcdctl-words";
+import { normalizeEtcdctlArgs } from "./endpoints/etcdctl-args";
 import { quorateProgram } from "./program";
 
 // Jest can't load this ES module, which only adds the command `completion`.

@@ -24,7 +24,7 @@ import { witnessCommand } from "./admin/witness/witness-command";
 import { historyCommand } from "./client/history-command";
 import { devProgram } from "./dev/dev-program";
 import { kvCommands } from "./etcdctl-commands";
-import { buildProgram } from "./program-of";
+import { buildProgram } from "./build-program";
 import { serviceCommands } from "./service-commands";
 import { explainUsageErrors } from "./usage-errors";
 

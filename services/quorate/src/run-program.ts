@@ -1,16 +1,16 @@
 import { printable, asError, isDiskFull } from "@quorate/base";
 import { QuorateError, ClaimLostError } from "@quorate/client";
 import type { Command } from "commander";
-import { invokedName, nameProcess, toQuorateArgs } from "./called-name";
+import { invokedName, nameProcess, toQuorateArgs } from "./invoked-name";
 import { CommandError, RelayedError } from "./terminal/command-error";
-import { normalizeEtcdctlArgs } from "./endpoints/etcdctl-words";
+import { normalizeEtcdctlArgs } from "./endpoints/etcdctl-args";
 import type { ConnectionFlags } from "./connection/cluster-address";
 import { adviceOn, needsDiagnosis } from "./connection/error-advice";
-import { diagnoseTimeout } from "./connection/no-answer";
+import { diagnoseTimeout } from "./connection/diagnose-timeout";
 import { explainError, describeFileError } from "@quorate/options";
 import { QUORATE_BUILD } from "@quorate/telemetry";
 import { signalExitCode } from "./terminal/interruption";
-import { originalArgs } from "./terminal/word-bytes";
+import { originalArgs } from "./terminal/arg-bytes";
 
 const LINGER_MS = 500;
 

@@ -1,4 +1,4 @@
-import { RECOVERY_FORMAT, RECORD_FORMAT, SUCCESSION_FORMAT } from "@quorate/member-folder";
+import { RECOVERY_FORMAT, RECORD_FORMAT, SUCCESSION_FORMAT } from "@quorate/member-directory";
 import {
   CLUSTER_VERSION_MAX,
   MEMBERSHIP_FORMAT,

@@ -14,19 +14,19 @@ export {
   type RestoredMember,
   type RestoreMembersRequest,
 } from "./startup/restore/restore-members";
-export { continueCluster } from "./startup/restore/log-behind-state";
+export { continueCluster } from "./startup/restore/log-after-state";
 export { readIdentityFromDatabases } from "./startup/stored-identity";
 export { repairOverlaidData } from "./startup/overlaid-data";
 export { startExitCode } from "./startup/exit-reasons";
 export type { RunningNode } from "./wiring";
 export { loadEngine, processorLevel } from "@quorate/storage-rocksdb";
-export type { PeerAccess } from "./healing/ask-leader";
-export { requestOnBootstrapSubject, serveBootstrapSubject } from "./messages/founding-subject";
+export type { PeerAccess } from "./healing/query-leader";
+export { requestOnBootstrapSubject, serveBootstrapSubject } from "./messages/bootstrap-subject";
 export { NodeHost } from "./lifecycle/node-host";
 export type { RunningMemberHost } from "./lifecycle/rival-cluster-monitor";
 export { recoverInPlace } from "./lifecycle/recover-in-place";
 export { readExpectedVoters, writeExpectedVoters } from "./disaster/expected-voters";
-export { surveyFromCopy, surveyFromStatus, type StoppedMemberSurvey } from "./lifecycle/survey-answers";
+export { surveyFromCopy, surveyFromStatus, type StoppedMemberSurvey } from "./lifecycle/survey-responses";
 export { readSources, type KnownBackups } from "./disaster/known-sources";
 export { readLastWriteTime } from "./lifecycle/measure-data";
 export { requestSurvey, existsAsync, type RunningSurvey } from "./lifecycle/survey-file";

@@ -5,14 +5,14 @@ import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
 import { hasPendingRevisionJump, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus, StatusReport } from "@quorate/wire";
-import { LargeResponses } from "./answers/large-answers";
-import { ApplyFailureHandler } from "./integrity/apply-failures";
-import { SiteRequestHandler, type SiteRequestHandlerDependencies } from "./sites/site-orders";
+import { LargeResponses } from "./responses/large-responses";
+import { ApplyFailureHandler } from "./integrity/apply-failure-handler";
+import { SiteRequestHandler, type SiteRequestHandlerDependencies } from "./sites/site-request-handler";
 import type { AutoCompaction } from "./space/auto-compaction";
 import { createAutoCompactionTicker } from "./space/auto-compactor";
 import { SpaceAlarm, type QuotaOptions } from "./space/space-alarm";
 import type { RevisionAge } from "./space/history-samples";
-import { SpaceMonitor } from "./space/space";
+import { SpaceMonitor } from "./space/space-monitor";
 import {
   Consensus,
   initialConfiguration,
@@ -23,7 +23,7 @@ import { ApplyBatcher } from "./consensus/apply-batcher";
 import type { LogWriterReport, ScrubReport } from "./messages/log-writer-messages";
 import type { NodeView, RaftMessage } from "./messages/raft-messages";
 import type { PeerTraffic } from "./meters/peer-traffic";
-import type { ReadCounts } from "./consensus/reads";
+import type { ReadCounts } from "./consensus/pending-reads";
 import { Ticker } from "./messages/ticker";
 import { CorruptionMonitor } from "./integrity/corruption-monitor";
 import { HashCheck } from "./integrity/hash-check";
@@ -31,7 +31,7 @@ import { ExpiredLeases } from "./leases/expired-leases";
 import { LeaseLimit, type LeaseLimitOptions } from "./leases/lease-limit";
 import { LeaseKeeper } from "./leases/lease-keeper";
 import { AttributePublisher } from "./membership/attribute-publisher";
-import { ClusterVersionRaiser } from "./membership/cluster-version-raise";
+import { ClusterVersionRaiser } from "./membership/cluster-version-raiser";
 import { RemovalHandshake } from "./membership/removal-handshake";
 import { NodeServer, type NodeServerDependencies } from "./server/node-server";
 import type { Timeline } from "./timeline/timeline";

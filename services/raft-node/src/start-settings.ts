@@ -1,6 +1,6 @@
 import { parseHexId } from "@quorate/base";
 import type { RequestedRole } from "@quorate/lifecycle";
-import { initialMemberId, withInitialMemberIds, parseInitialCluster } from "@quorate/member-folder";
+import { initialMemberId, withInitialMemberIds, parseInitialCluster } from "@quorate/member-directory";
 import { listOf, matching, onOrOff, text, type OptionsOf } from "@quorate/options";
 import { isMajority } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";

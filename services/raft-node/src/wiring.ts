@@ -21,7 +21,7 @@ import {
   listQuarantined,
   LOG_DIRECTORY,
   randomClusterId,
-} from "@quorate/member-folder";
+} from "@quorate/member-directory";
 import { hardLimitBudget, memoryBudget } from "@quorate/memory";
 import { parseDurationMs } from "@quorate/options";
 import { hasVote, isStandby } from "@quorate/quorum";
@@ -32,7 +32,7 @@ import { MetricRegistry, QUORATE_BUILD, type Logger, type Tracer } from "@quorat
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { s3FilesFromEnv, type MemberBackupMemory } from "@quorate/backup";
 import { openWitnessStore, s3Expiries } from "@quorate/witness";
-import { listMembers } from "./answers/results";
+import { listMembers } from "./responses/results";
 import { Ballast, trimBallastAtStart } from "./startup/ballast";
 import { lastLogPosition } from "./log/log-end";
 import { DiskProbe } from "./monitoring/disk-probe";
@@ -40,12 +40,12 @@ import { DiskSpace } from "./monitoring/disk-space";
 import { ExpectedVoters } from "./disaster/expected-voters";
 import { SourcesFile } from "./disaster/known-sources";
 import { anchorChangedAt, recordStart } from "./lifecycle/log-times";
-import { collectMachineStatus } from "./monitoring/machine-facts";
+import { collectMachineStatus } from "./monitoring/machine-status";
 import { waitHistograms } from "./meters/request-waits";
-import type { DetectedCorruption } from "./disk/damage";
+import type { DetectedCorruption } from "./disk/corruption";
 import { registerNodeMetrics } from "./monitoring/node-metrics";
-import type { MeasuredNode } from "./monitoring/page-metrics";
-import { RoundTripProber } from "./monitoring/round-trips";
+import type { MeasuredNode } from "./monitoring/endpoint-metrics";
+import { RoundTripProber } from "./monitoring/round-trip-prober";
 import { ThreadMeters } from "./meters/thread-meters";
 import { peerUrlsForMemberList, type NodeOptions } from "./options";
 import { electionPrng } from "./consensus/consensus";
@@ -56,11 +56,11 @@ import {
   connectAndLockId,
   type Connections,
   type ConnectDependencies,
-} from "./startup/connect-and-claim-id";
+} from "./startup/connect-and-lock-id";
 import { openData, type OpenData, type OpenDataDependencies } from "./startup/open-data";
 import { nodeReadiness, type Readiness } from "./startup/readiness";
-import { writeStopMarker, takeDowntimeMs } from "./startup/stop-mark";
-import { QuarantinedDirectories } from "./lifecycle/kept-writes";
+import { writeStopMarker, takeDowntimeMs } from "./startup/stop-marker";
+import { QuarantinedDirectories } from "./lifecycle/quarantined-directories";
 import { RivalClusterMonitor, type RivalClusterMonitorDependencies } from "./lifecycle/rival-cluster-monitor";
 import { queryNodeStatus } from "./lifecycle/member-reports";
 import { respondToSurvey, type RunningSurvey } from "./lifecycle/survey-file";
@@ -69,8 +69,8 @@ import { Timeline } from "./timeline/timeline";
 import { TimelineFile } from "./timeline/timeline-file";
 import { TimelineStore } from "./timeline/timeline-store";
 import { SNAPSHOT_WINDOW_CHUNKS } from "./threads/start-threads";
-import { ThreadWatchdog } from "./threads/thread-watch";
-import { awaitVerdict } from "./healing/ask-leader";
+import { ThreadWatchdog } from "./threads/thread-watchdog";
+import { awaitVerdict } from "./healing/query-leader";
 import type { HealRequest } from "./healing/heal-messages";
 
 export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProvider"> {

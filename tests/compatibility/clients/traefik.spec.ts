@@ -4,7 +4,7 @@ import { EtcdClient } from "../../harness/etcd-client";
 import { findProgram } from "../../harness/etcd-server";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { temporaryDirectory } from "../../harness/temporary-directory";

@@ -1,9 +1,9 @@
 import { spawnSync } from "node:child_process";
 import { Readable } from "node:stream";
 import { seededPrng } from "@quorate/base";
-import { normalizeEtcdctlArgs } from "../../../services/quorate/src/endpoints/etcdctl-words";
+import { normalizeEtcdctlArgs } from "../../../services/quorate/src/endpoints/etcdctl-args";
 import { kvCommands } from "../../../services/quorate/src/etcdctl-commands";
-import { bytesToArg } from "../../../services/quorate/src/terminal/word-bytes";
+import { bytesToArg } from "../../../services/quorate/src/terminal/arg-bytes";
 import { EtcdClient } from "../../harness/etcd-client";
 import { EtcdServer } from "../../harness/etcd-server";
 import { nodeExecutable, serviceMain } from "../../harness/repository";

@@ -2,13 +2,13 @@ import { utf8 } from "@quorate/base";
 import { etcdserverpb, v3lockpb, wireId } from "@quorate/protocol";
 import { LoneMember } from "../../../libs/raft/testing/lone-member";
 import { NodeQueries } from "../../../services/kv-gateway/src/routing/node-queries";
-import { UnresponsiveMembers } from "../../../services/kv-gateway/src/routing/silent-members";
+import { UnresponsiveMembers } from "../../../services/kv-gateway/src/routing/unresponsive-members";
 import { NewestRevision } from "../../../services/kv-gateway/src/routing/newest-revision";
 import { Proposer } from "../../../services/kv-gateway/src/routing/proposer";
 import { ReadTargets } from "../../../services/kv-gateway/src/routing/read-targets";
 import { LINEARIZABLE_READ, Reader } from "../../../services/kv-gateway/src/routing/reader";
-import { RoutingHarness, memberId } from "../../../services/kv-gateway/testing/bench";
-import { RecipeHarness, type TestCall } from "../../../services/kv-gateway/testing/recipe-bench";
+import { RoutingHarness, memberId } from "../../../services/kv-gateway/testing/routing-harness";
+import { RecipeHarness, type TestCall } from "../../../services/kv-gateway/testing/recipe-harness";
 import { refuse, responseAt, type ScriptedNode } from "../../../services/kv-gateway/testing/scripted-node";
 
 /** A gateway's proposer and three nodes. The first one leads term 5. */

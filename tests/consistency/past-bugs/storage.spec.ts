@@ -7,7 +7,7 @@ import { MemoryLogDisk, MemoryLogStorage } from "../../../libs/storage/testing/m
 import { createLog } from "../../../libs/raft/testing/log-fixtures";
 import { LogWriterActor } from "../../../services/raft-node/src/log/log-writer-actor";
 import type { LogWriterReport } from "../../../services/raft-node/src/messages/log-writer-messages";
-import { AnchorWriter } from "../../../services/raft-node/src/log/anchor-keeper";
+import { AnchorWriter } from "../../../services/raft-node/src/log/anchor-writer";
 import { lookUpAnchor } from "../../../services/raft-node/src/log/log-end";
 import { decideStart, type StartDecision } from "../../../services/raft-node/src/startup/start-up";
 import { linesWith, RaftScene } from "./raft-scenario";

@@ -8,7 +8,7 @@ import {
   revision,
   stream,
   watcher,
-} from "../../../libs/watch/testing/hub-bench";
+} from "../../../libs/watch/testing/hub-harness";
 
 const progress = { kind: "progress", watchers: [] } as const;
 

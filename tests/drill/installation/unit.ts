@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { freeze } from "@quorate/testing";
 
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { brokerOf, processTree } from "../../harness/process-tree";
 import type { Host } from "../../faults/networks/test-network";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";

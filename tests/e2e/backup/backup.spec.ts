@@ -15,7 +15,7 @@ import { BackupKey, BackupRepository, type Manifest, openBlobStore } from "@quor
 import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { freePorts } from "../../harness/ports";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";

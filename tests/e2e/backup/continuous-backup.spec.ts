@@ -7,7 +7,7 @@ import { prefix, QuorateClient } from "@quorate/client";
 
 import { run } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { MemberCluster, SMALL_BALLAST } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";

@@ -1,12 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 
-import { type ProxyFault, startFaultyProxy } from "../../../libs/backup/testing/troubled-proxy";
+import { type ProxyFault, startFaultyProxy } from "../../../libs/backup/testing/faulty-proxy";
 import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient } from "../../harness/etcd-client";
 import { findProgram } from "../../harness/etcd-server";
 import { eventually } from "../../harness/eventually";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../../harness/object-storage";
 import { nodeExecutable, serviceMain } from "../../harness/repository";

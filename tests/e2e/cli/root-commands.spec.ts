@@ -7,7 +7,7 @@ import { readSources } from "@quorate/raft-node";
 
 import { run, succeed, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 

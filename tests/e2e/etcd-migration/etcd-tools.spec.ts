@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { writeCertificates } from "../../harness/kubeadm-members";
 import { MemberCluster, SMALL_BALLAST } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";

@@ -4,12 +4,12 @@ import { setTimeout as pause } from "node:timers/promises";
 
 import { QuorateClient } from "@quorate/client";
 
-import { brokerCredentialsPath } from "../../../services/member/src/folder/broker-files";
+import { brokerCredentialsPath } from "../../../services/member/src/data-directory/broker-files";
 import { run, type ProcessResult } from "../../harness/child-process";
 import { diskFaultsEnvironment } from "../../harness/disk-faults";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { findProgram } from "../../harness/etcd-server";
-import { ManagedProcess, type ProcessPlan } from "../../harness/supervised-process";
+import { ManagedProcess, type ProcessPlan } from "../../harness/managed-process";
 import { MemberCluster, type MemberClusterOptions } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { preloadingAvailable } from "../../harness/preloaded-library";

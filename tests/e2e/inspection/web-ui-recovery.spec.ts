@@ -7,7 +7,7 @@ import type { Overview } from "@quorate/inspection";
 import { run, type ProcessResult } from "../../harness/child-process";
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { Tab } from "./browser";

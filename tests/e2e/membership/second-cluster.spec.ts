@@ -8,7 +8,7 @@ import { startNatsServer } from "@quorate/testing";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";

@@ -5,7 +5,7 @@ import { renderChart } from "../../packaging/deployment/chart/render-chart";
 import { run } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { kubeadmFlags, writeCertificates } from "../../harness/kubeadm-members";
 import { probeWithoutCredentials, listenersOf } from "../../harness/listeners";
 import { freePorts } from "../../harness/ports";

@@ -8,7 +8,7 @@ import { testCertificate, testKey } from "@quorate/testing";
 
 import { run, type ProcessResult } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";

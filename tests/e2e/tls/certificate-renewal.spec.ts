@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { eventually } from "../../harness/eventually";
 import { IssuedCertificates } from "../../harness/issued-certificates";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, serviceMain } from "../../harness/repository";

@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError } from "commander";
 
-import { HEALABLE_FAULTS, type HealableFault } from "./healing/data-faults";
+import { HEALABLE_FAULTS, type HealableFault } from "./healing/healable-faults";
 import { NEMESES, PLANTED, possibleFaults, type Fault } from "./nemeses";
 import type { Topology } from "./round";
 import { WORKLOADS, type Workload } from "./round-loads";

@@ -1,7 +1,7 @@
 import { devNull } from "node:os";
 
 import { eventually } from "../../harness/eventually";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 
 describe("KeptProcess", () => {
   let kept: ManagedProcess;

@@ -6,7 +6,7 @@ import { clientPaths } from "../../harness/certificate-directory";
 import { succeed } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { JetStreamCluster } from "../../harness/jetstream-cluster";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { certificatesDirectory } from "../../harness/operator";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";

@@ -2,7 +2,7 @@ import { binaryString, randomInteger, decodeUtf8 } from "@quorate/base";
 import { decodeBatchRequest, parseClusterName, PublicSubjects } from "@quorate/protocol";
 import { groupSubjectOf, InstanceChoice, isEcho, type Transport } from "@quorate/transport";
 import { BrokerPings } from "@quorate/transport-nats";
-import { BrokerDenials } from "../../../libs/client/src/connection/denials";
+import { BrokerDenials } from "../../../libs/client/src/connection/broker-denials";
 import { ServiceRequests } from "../../../libs/client/src/connection/service-requests";
 import { QuorateError } from "../../../libs/client/src/errors";
 import { BrokerChoice, type BrokerConnection } from "../../../libs/client/src/policy/broker-choice";

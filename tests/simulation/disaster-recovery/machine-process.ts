@@ -13,8 +13,8 @@ import {
 import { missingRecoveryEntry, recoveryConfirmedAt, precedesRecovery, type Lineage } from "@quorate/lineage";
 import type { EntryId, LogIndex } from "@quorate/raft";
 import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-link";
-import { listMembers } from "../../../services/raft-node/src/answers/results";
-import type { PeerAccess } from "../../../services/raft-node/src/healing/ask-leader";
+import { listMembers } from "../../../services/raft-node/src/responses/results";
+import type { PeerAccess } from "../../../services/raft-node/src/healing/query-leader";
 import { withLogTime } from "../../../services/raft-node/src/lifecycle/log-times";
 import { LOG_START, summarizeOwnData } from "../../../services/raft-node/src/lifecycle/measure-data";
 import { resolveNodeOptions } from "../../../services/raft-node/src/lifecycle/node-flags";

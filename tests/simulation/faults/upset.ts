@@ -1,5 +1,5 @@
 import type { Timer } from "@quorate/base";
-import type { RareState } from "../marks";
+import type { RareState } from "../rare-states";
 import type { SimulatedMember } from "../simulated-member";
 import { between } from "./cuts";
 import { crash, mayLoseData } from "./node-faults";

@@ -1,7 +1,7 @@
 import type { VirtualTime } from "@quorate/base";
 import type { Configuration } from "@quorate/raft";
 import type { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
-import type { ReachedStates } from "../marks";
+import type { ReachedStates } from "../rare-states";
 import type { FaultKind, FaultOf, Victim } from "../schedule";
 import type { SimulatedMember } from "../simulated-member";
 import type { SimulatedOperator } from "../simulated-operator";

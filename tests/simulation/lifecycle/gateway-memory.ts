@@ -3,7 +3,7 @@ import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { LeaderTracker } from "../../../services/kv-gateway/src/routing/leader-tracker";
 import type { LeaderReport } from "../../../services/kv-gateway/src/routing/leader-view";
-import type { SeedContext } from "./chronicle";
+import type { SeedContext } from "./seed-context";
 import type { Node } from "./node";
 
 const LEADER_QUERY_MS = 200;

@@ -2,7 +2,7 @@
 // which differ in their topology, their flags and the order of their steps.
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { ACTIVE_RECORD } from "@quorate/lifecycle";
-import { FIRST_SEED_WITHOUT_IDS } from "./chronicle";
+import { FIRST_SEED_WITHOUT_IDS } from "./seed-context";
 import { doctor } from "./commands";
 import { emptyDisk, firstEntry, type Origin } from "./data";
 import { CLUSTER, contactFlags, FLAGS_CLUSTER_ID } from "./flags";

@@ -26,7 +26,7 @@ import {
 import type { MemberId } from "@quorate/raft";
 import { runLifecycle, StartRefusedError } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
 import type { Placement } from "../../../services/raft-node/src/sites/placements";
-import type { SeedContext } from "./chronicle";
+import type { SeedContext } from "./seed-context";
 import { lastAppliedEntry, tryChangeMembership, emptyDisk, firstEntry, lastEntry, storeRecord, type NodeData, type Disk } from "./data";
 import type { Network } from "./network";
 import { Node } from "./node";

@@ -13,11 +13,11 @@ import {
 import { CLUSTER_VERSION_MAX, isOldVersion, type MembershipChange } from "@quorate/state-machine";
 import { forbiddingEntry, NOTE_INTERVAL_MS, type StoredObject } from "@quorate/witness";
 import { Witness } from "../../../libs/raft/src/member/witness";
-import type { WitnessObservation } from "../../../services/raft-node/src/witness/witness-answers";
-import { computeWitnessStatus } from "../../../services/raft-node/src/witness/witness-facts";
+import type { WitnessObservation } from "../../../services/raft-node/src/witness/witness-client";
+import { computeWitnessStatus } from "../../../services/raft-node/src/witness/witness-status";
 import { mayDeleteFormerObjects, planWitness } from "../../../services/raft-node/src/witness/witness-rules";
 import { STORES } from "../simulated-witness";
-import type { SeedContext } from "./chronicle";
+import type { SeedContext } from "./seed-context";
 import { lastAppliedEntry, includesWrites, lastEntry, type NodeData } from "./data";
 import { check } from "./violation";
 

@@ -31,11 +31,11 @@ import {
 } from "@quorate/state-machine";
 import { logLacksEntry } from "../../../libs/raft/src/log/divergence";
 import { evaluateHealRequest, nextHealStep, type HealInput } from "../../../services/raft-node/src/healing/heal-rules";
-import { HealthTracker } from "../../../services/raft-node/src/healing/health-record";
+import { HealthTracker } from "../../../services/raft-node/src/healing/health-tracker";
 import { toApplicant } from "../../../services/raft-node/src/lifecycle/node-host";
 import { DEFAULT_LEADER_PRIORITY, type Placement } from "../../../services/raft-node/src/sites/placements";
 import { PreferredLeader } from "../../../services/raft-node/src/sites/preferred-leader";
-import type { SeedContext } from "./chronicle";
+import type { SeedContext } from "./seed-context";
 import { lastAppliedEntry, tryChangeMembership, endOf, includesWrites, lastEntry, storeRecord, type NodeData, type Disk } from "./data";
 import { MemberWitness } from "./member-witness";
 import type { Endpoint, Network } from "./network";

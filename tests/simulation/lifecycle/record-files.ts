@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { MemberRecord } from "@quorate/lifecycle";
-import { readMemberRecord, readRecord, writeMemberRecord, writeRecord } from "@quorate/member-folder";
+import { readMemberRecord, readRecord, writeMemberRecord, writeRecord } from "@quorate/member-directory";
 import { jsonWithIds } from "@quorate/storage";
 import { check } from "./violation";
 

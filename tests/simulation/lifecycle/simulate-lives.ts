@@ -2,8 +2,8 @@
 import { inspect } from "node:util";
 import { Command, Option } from "commander";
 import { failsRun, SeedRange, withSeedFlags, type SeedFlags } from "../seed-range";
-import { FIRST_SEED_WITH_SLOW_RECOVERY, TOPOLOGIES, type Topology } from "./chronicle";
-import { runLifecycleSeed } from "./run-life";
+import { FIRST_SEED_WITH_SLOW_RECOVERY, TOPOLOGIES, type Topology } from "./seed-context";
+import { runLifecycleSeed } from "./run-lifecycle-seed";
 
 /** How many seeds are printed for each kind of failure. */
 const SHOWN_SEEDS = 5;

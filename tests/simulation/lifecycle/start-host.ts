@@ -27,7 +27,7 @@ import { compareLogEnds, isSameCluster } from "@quorate/lineage";
 import { roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { isLearner } from "@quorate/state-machine";
-import { runHistoryFromReports } from "../../../services/raft-node/src/healing/ask-leader";
+import { runHistoryFromReports } from "../../../services/raft-node/src/healing/query-leader";
 import { hasRunByMember } from "../../../services/raft-node/src/healing/heal-rules";
 import type { LifecycleHost } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
 import { withDataQuarantined } from "./copies";
@@ -36,7 +36,7 @@ import { CLUSTER } from "./flags";
 import { lacksEntry, type Node, type NodeMachine } from "./node";
 import { checkRecordFiles } from "./record-files";
 import { checkFirstStart, checkBootstrap, checkYieldLosesNothing, checkQuarantine } from "./rules";
-import { applyInPlaceRecovery } from "./continue-data";
+import { applyInPlaceRecovery } from "./apply-in-place-recovery";
 import { check } from "./violation";
 
 /** The machine of a starting member. */

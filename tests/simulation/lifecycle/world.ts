@@ -1,7 +1,7 @@
 import { randomChance, randomInteger, randomPick, hexId } from "@quorate/base";
 import type { Flags } from "@quorate/lifecycle";
 import { deriveLineageMark } from "@quorate/lineage";
-import { SeedContext } from "./chronicle";
+import { SeedContext } from "./seed-context";
 import { CLUSTER, nodeFlags, onSharedBrokers } from "./flags";
 import { Gateways } from "./gateways";
 import { Machine } from "./machine";

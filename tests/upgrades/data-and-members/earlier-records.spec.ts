@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { BackupRepository, listClusterNames, DirectoryBlobStore } from "@quorate/backup";
 import { QuorateClient } from "@quorate/client";
-import { readMemberRecord } from "@quorate/member-folder";
+import { readMemberRecord } from "@quorate/member-directory";
 import { readExpectedVoters, readSources } from "@quorate/raft-node";
 
 import { succeed } from "../../harness/child-process";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { succeed } from "../../harness/child-process";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
-import { ManagedProcess } from "../../harness/supervised-process";
+import { ManagedProcess } from "../../harness/managed-process";
 import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { untilWritable } from "../../harness/until-writable";

@@ -11,7 +11,7 @@ import { useAwsEnvironment } from "../../testing/aws-environment";
 import { openBlobStore } from "./open-blob-store";
 import { PART_BYTES, S3BlobStore } from "./s3-blob-store";
 import type { S3Limits } from "./s3-bucket";
-import { startFaultyProxy, PROXY_FAULTS, type FaultyProxy } from "../../testing/troubled-proxy";
+import { startFaultyProxy, PROXY_FAULTS, type FaultyProxy } from "../../testing/faulty-proxy";
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-s3-"));
 const CREDENTIALS = { AWS_ACCESS_KEY_ID: "S3RVER", AWS_SECRET_ACCESS_KEY: "S3RVER" };

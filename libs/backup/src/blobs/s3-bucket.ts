@@ -18,8 +18,8 @@ import { BlobStoreError } from "./errors";
 import { ProxyChoosingHandler } from "./s3-connections";
 import { OPEN_BUCKETS } from "./s3-expiries";
 import { S3Keys } from "./s3-keys";
-import { resolveS3Config, type KeyProvider, type S3Config } from "./s3-place";
-import { S3RetryTracker, type RetryStatus } from "./s3-troubles";
+import { resolveS3Config, type KeyProvider, type S3Config } from "./s3-config";
+import { S3RetryTracker, type RetryStatus } from "./s3-retry-tracker";
 
 export interface S3Limits {
   /** A request is aborted after this many milliseconds without traffic. A slow transfer has no overall time limit. */

@@ -1,7 +1,7 @@
 // A credential provider of the AWS SDK caches keys without an expiry for ever, and the SDK caches the profile files. So rotated keys need a new provider. It can't simply replace the old one: a half-written secret looks like a complete one, and new keys may take a while to become valid. So the keys that the server last accepted stay as a fallback, until it accepts the new ones.
 import { systemClock, type Clock } from "@quorate/base";
 import type { S3Expiry } from "./s3-expiries";
-import type { KeyProvider, KeySource } from "./s3-place";
+import type { KeyProvider, KeySource } from "./s3-config";
 
 type Keys = Awaited<ReturnType<KeyProvider>>;
 

@@ -3,7 +3,7 @@
  * format 2: the higher number only kept out builds that took two backups of one revision for equal.
  */
 import * as z from "zod";
-import { packTimestamps } from "../packed-marks";
+import { packTimestamps } from "../packed-timestamps";
 import { parseHistoryFields } from "./lineage-blob";
 
 /** Tells apart the histories of one cluster id, even if the blob `lineage` is lost. */

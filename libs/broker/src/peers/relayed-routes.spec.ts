@@ -8,7 +8,7 @@ import { freePort } from "@quorate/programs";
 import { issueCertificate } from "@quorate/tls";
 import type { BrokerRoutes } from "./broker-routes";
 import { reasonForRelayInFiles } from "./direct-routes";
-import { ServerInfoReader } from "./greeting";
+import { ServerInfoReader } from "./server-info-reader";
 import type { PeerOptions } from "./peer-options";
 import { peerWeaknesses } from "./peer-tls";
 import { relayedRoutes } from "./relayed-routes";

@@ -14,7 +14,7 @@ import type { WaitsFor } from "../policy/call-policy";
 import type { ClientSpan } from "./client-spans";
 import { traceIdOf } from "./traces";
 import { sendAttempt, failedAttempt, type AttemptRequest } from "./transport-failure";
-import type { WriteSequencer } from "./write-stamper";
+import type { WriteSequencer } from "./write-sequencer";
 import type { OrderedWrite } from "./write-order";
 
 /** The most encoded bytes in one batch. A larger call is sent alone, and the transport splits it. */

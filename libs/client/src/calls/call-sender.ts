@@ -16,11 +16,11 @@ import { QuorateError } from "../errors";
 import { ANONYMOUS_SESSION, requestHeaders, REQUIRE_LEADER_HEADER, type RequestLogin } from "./login-session";
 import { PendingCall, type CallOptions, type PendingCallOptions } from "./pending-call";
 import { decodeHeader } from "../values/results";
-import { isTemporary } from "./repeat";
+import { isTemporary } from "./retry-with-backoff";
 import type { ClientSpan, ClientSpans } from "./client-spans";
 import { ignoreErrors } from "./traces";
 import { sendAttempt, failedAttempt, type AttemptRequest } from "./transport-failure";
-import { WriteSequencer } from "./write-stamper";
+import { WriteSequencer } from "./write-sequencer";
 import { ORDERED_WRITE, WriteOrder, type OrderOptions, type OrderedWrite, type WrittenKeys } from "./write-order";
 
 export interface CallSenderOptions {

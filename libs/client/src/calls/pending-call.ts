@@ -8,7 +8,7 @@ import type { AttemptEnd } from "../policy/lane";
 import { BACK_OFF, retryDelayMs } from "../policy/retries";
 import type { ResponseHeader } from "../values/results";
 import { callback, CallDeclaration, MILLISECONDS, SIGNAL, type OptionsOf } from "./options";
-import type { SequenceHeader, WriteSequencer } from "./write-stamper";
+import type { SequenceHeader, WriteSequencer } from "./write-sequencer";
 
 export const CALL_OPTIONS = {
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: the client's `timeoutMs`. */

@@ -11,7 +11,7 @@ import {
 import { errorCodeOf, statusOfCode, type QuorateErrorCode } from "../errors";
 import type { FailureReport } from "./access-error";
 import type { AttemptResult } from "./pending-call";
-import type { SequenceHeader } from "./write-stamper";
+import type { SequenceHeader } from "./write-sequencer";
 
 /** Sends one request to a gateway. Every failure goes to `settle`, also that of a request which is too large to be sent. */
 export function sendAttempt(

@@ -39,7 +39,7 @@ import { callError, needsLogin, AccessError } from "./access-error";
 import { ANONYMOUS_SESSION, type LoginSession, type RequestLogin } from "./login-session";
 import type { OutageWarning } from "./outage-warning";
 import { QuotaError } from "./quota-error";
-import { isTemporary } from "./repeat";
+import { isTemporary } from "./retry-with-backoff";
 import { findInterceptingStream, toAttemptResult, SUBSCRIPTION_REFUSED, type Requests } from "./transport-failure";
 
 export interface WatchConnectionOptions {

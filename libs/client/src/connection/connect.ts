@@ -13,7 +13,7 @@ import type { LeaderSearch } from "../policy/call-policy";
 import { warnOnce } from "../warnings";
 import { ApplicationLink } from "./application-link";
 import { privacyError, type BrokerServerInfo, type PrivacyCheck } from "./broker-privacy";
-import { BrokerDenials } from "./denials";
+import { BrokerDenials } from "./broker-denials";
 import { KnownBrokers } from "./known-brokers";
 import type { BrokerOptions, ClusterOptions, SharedConnectionOptions } from "./connect-options";
 

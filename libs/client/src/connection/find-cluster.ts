@@ -2,7 +2,7 @@ import { EMPTY_BYTES, type Clock } from "@quorate/base";
 import { parseClusterName, PublicSubjects, SERVICE_NAME } from "@quorate/protocol";
 import { IGNORED_HEADERS } from "@quorate/transport";
 import { invalidArgument, QuorateError } from "../errors";
-import { discoverClusterNames, infoSubject } from "./clusters-heard";
+import { discoverClusterNames, infoSubject } from "./discover-cluster-names";
 import { openConnection, type AnyConnectOptions, type OpenConnection } from "./connect";
 
 /** `connect` can't tell which cluster is meant. The code is NOT_FOUND for a wrong name, and INVALID_ARGUMENT for a missing one. */

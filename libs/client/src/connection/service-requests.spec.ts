@@ -2,7 +2,7 @@ import { EMPTY_BYTES, seededPrng, VirtualTime } from "@quorate/base";
 import { parseClusterName, PublicSubjects } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import { QuorateClient } from "../quorate-client";
-import { BrokerDenials } from "./denials";
+import { BrokerDenials } from "./broker-denials";
 import { ServiceRequests } from "./service-requests";
 
 function start() {

@@ -2,7 +2,7 @@ import type { Clock } from "@quorate/base";
 import { QuorateError, type QuorateErrorCode } from "../errors";
 import { OutageWarning } from "../calls/outage-warning";
 import { retryDelayMs } from "../policy/retries";
-import { delay } from "../calls/repeat";
+import { delay } from "../calls/retry-with-backoff";
 
 export interface ListRetryOptions {
   /** The page size of the first attempt. It is halved after a timeout. */

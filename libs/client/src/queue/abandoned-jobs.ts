@@ -1,7 +1,7 @@
 // Returns the jobs of dead workers to their queue.
 import { findAbandonedJobs, type Found, type Read, type StoredKey } from "@quorate/queue";
 import type { TransactionPlan } from "../kv/transaction";
-import { commitPlan } from "../recipes/repeating-store";
+import { commitPlan } from "../recipes/retrying-store";
 import type { OperationResult, TransactionResult } from "../values/results";
 import { endTake } from "./end-take";
 import { readReadyKeyBeforeTake, asTraceparent } from "./job-trace";

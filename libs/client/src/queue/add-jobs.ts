@@ -2,7 +2,7 @@ import { withChosenId } from "@quorate/queue";
 import { untilAborted, withDeadline } from "../calls/abort";
 import type { ClientSpan } from "../calls/client-spans";
 import { isExhausted } from "../calls/refusals";
-import { isTemporary } from "../calls/repeat";
+import { isTemporary } from "../calls/retry-with-backoff";
 import { QuorateError } from "../errors";
 import type { GuardOptions } from "../kv/guard";
 import { PLACE } from "../policy/admission";

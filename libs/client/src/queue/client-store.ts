@@ -2,7 +2,7 @@ import type { QueueStore } from "@quorate/queue";
 import { isRefusal } from "../calls/refusals";
 import type { WaitOptions } from "../calls/wait-options";
 import { absoluteGuard, checkGuard, type GuardOptions } from "../kv/guard";
-import { commitPlan } from "../recipes/repeating-store";
+import { commitPlan } from "../recipes/retrying-store";
 import type { QueueContext } from "./queue-context";
 import { toReadResult, rangeOperation } from "./queue-keys";
 

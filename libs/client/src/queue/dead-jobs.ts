@@ -1,7 +1,7 @@
 // Reads the dead jobs of a queue in pages, and retries or deletes all of them.
 import { hasHadNoEffect, isBusy } from "../calls/refusals";
 import type { CallOptions } from "../calls/pending-call";
-import { retryWithBackoff } from "../calls/repeat";
+import { retryWithBackoff } from "../calls/retry-with-backoff";
 import { rangePages, type RangeCall } from "../kv/range-pages";
 import { WRITES_MAX } from "../transact/transaction-scope";
 import { between } from "../values/key-range";

@@ -1,5 +1,5 @@
 import { compare, operation } from "../kv/transaction";
-import { commitPlan } from "../recipes/repeating-store";
+import { commitPlan } from "../recipes/retrying-store";
 import type { KeyValue } from "../values/key-value";
 import type { QueueContext } from "./queue-context";
 

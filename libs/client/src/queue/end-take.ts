@@ -2,7 +2,7 @@ import { hasPayloadCopy, JOB_PARTS, type JobKeys } from "@quorate/queue";
 import { isExhausted, isRefusal } from "../calls/refusals";
 import { compare, operation, type TransactionPlan } from "../kv/transaction";
 import type { TransactionResult } from "../values/results";
-import { planTakeOutcome, type TakeOutcome, type Take } from "./ending";
+import { planTakeOutcome, type TakeOutcome, type Take } from "./take-outcome";
 import type { QueueContext } from "./queue-context";
 import { keysRead } from "./queue-keys";
 

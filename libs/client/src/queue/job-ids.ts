@@ -5,7 +5,7 @@
  *
  * The last digit encodes the size of the payload, so that workers know what a take will cost. Unlike a value or a key of its own, the id survives whatever workers in other languages do with the job.
  */
-import { retryWithBackoff } from "../calls/repeat";
+import { retryWithBackoff } from "../calls/retry-with-backoff";
 import { compare, type Condition } from "../kv/transaction";
 import { stepOptions } from "../policy/retries";
 import { exactly } from "../values/key-range";

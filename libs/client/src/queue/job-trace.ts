@@ -3,7 +3,7 @@ import { TRACEPARENT } from "../calls/traces";
 import { operation, type TransactionPlan } from "../kv/transaction";
 import type { KeyValue } from "../values/key-value";
 import type { TransactionResult } from "../values/results";
-import type { Take } from "./ending";
+import type { Take } from "./take-outcome";
 import { keysRead, type QueueKeys } from "./queue-keys";
 
 /** Returns a stored value if it is a trace context. */

@@ -2,14 +2,14 @@ import { utf8 } from "@quorate/base";
 import { countAttempts, parseExcused, toPublicId, type Excused } from "@quorate/queue";
 import { untilAborted } from "../calls/abort";
 import { isBusy, isTemporarilyExhausted } from "../calls/refusals";
-import { isTemporary, retryWithBackoff, type RetryOptions } from "../calls/repeat";
+import { isTemporary, retryWithBackoff, type RetryOptions } from "../calls/retry-with-backoff";
 import type { ClientSpan } from "../calls/client-spans";
 import { isSampled } from "../calls/traces";
 import { invalidArgument, QuorateError } from "../errors";
 import { bindGuardToNamespace } from "../kv/guard";
 import { compare, type Condition, type TransactionPlan } from "../kv/transaction";
 import { ClaimLostError } from "../recipes/claim";
-import { RetryingStore } from "../recipes/repeating-store";
+import { RetryingStore } from "../recipes/retrying-store";
 import { TRANSACT, type TransactOptions } from "../transact/transact";
 import { SHARING } from "../transact/shared-commits";
 import {
@@ -23,7 +23,7 @@ import {
 import { inspectWithGetters, TEXT_GETTER, type KeyValue } from "../values/key-value";
 import type { TransactionResult } from "../values/results";
 import { endTake } from "./end-take";
-import type { TakeOutcome } from "./ending";
+import type { TakeOutcome } from "./take-outcome";
 import type { QueueContext } from "./queue-context";
 import { jobFailureOf } from "./reason";
 import { asTraceparent } from "./job-trace";

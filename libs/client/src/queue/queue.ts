@@ -21,7 +21,7 @@ import { encodePayload } from "./payloads";
 import type { QueueContext, QueueDependencies } from "./queue-context";
 import { QueueKeys } from "./queue-keys";
 import { StoredJobs, type DeadChange } from "./stored-jobs";
-import { JobDispatcher } from "./takers";
+import { JobDispatcher } from "./job-dispatcher";
 import { fitsSchema, work, WORK_OPTIONS, type WorkOptions } from "./work";
 import {
   POSITIVE_INTEGER,

@@ -4,11 +4,11 @@
  * A take needs no commit marker. It compares the revision of the job's key in `ready`, and that revision never comes back. So if its response is lost, the worker rewrites that key, which fences the take. Then it checks whether its own lease has got the job.
  */
 import { hasHadNoEffect, isBusy, isExhausted } from "../calls/refusals";
-import { isTemporary, retryWithBackoff } from "../calls/repeat";
+import { isTemporary, retryWithBackoff } from "../calls/retry-with-backoff";
 import type { QuorateError } from "../errors";
 import { compare, operation, type Operation } from "../kv/transaction";
 import { stepOptions } from "../policy/retries";
-import { commitPlan } from "../recipes/repeating-store";
+import { commitPlan } from "../recipes/retrying-store";
 import { KeyValue } from "../values/key-value";
 import type { OperationResult } from "../values/results";
 import { Job, type TakenKeys } from "./job";

@@ -2,14 +2,14 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { setMaxListeners } from "node:events";
 import { type Timer, backOffMs } from "@quorate/base";
 import { CombinedSignal } from "../calls/abort";
-import { delay } from "../calls/repeat";
+import { delay } from "../calls/retry-with-backoff";
 import type { ClientSpan } from "../calls/client-spans";
 import { QuorateError } from "../errors";
 import type { Job } from "./job";
 import { decodePayload } from "./payloads";
 import type { QueueContext } from "./queue-context";
 import { describeThrown } from "./reason";
-import type { JobDispatcher } from "./takers";
+import type { JobDispatcher } from "./job-dispatcher";
 import { POSITIVE_INTEGER, callback, DELAY, POSITIVE_MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
 
 export const WORK_OPTIONS = {

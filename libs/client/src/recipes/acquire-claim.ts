@@ -1,14 +1,14 @@
 import { cancelledError } from "../errors";
 import { toBytes, copyIfBytes, type Bytes } from "../values/bytes";
 import { CombinedSignal, withDeadline } from "../calls/abort";
-import { retryWithBackoff } from "../calls/repeat";
+import { retryWithBackoff } from "../calls/retry-with-backoff";
 import type { Lease } from "../kv/lease";
 import { ClaimLostError, type ClaimFields } from "./claim";
 import type { ClaimLease, ClaimOptions, ClaimSource, ClaimStart } from "./claim-source";
 import { ContenderQueue } from "./contender-queue";
 import type { RecipeDependencies, RecipeOptions } from "./recipe-dependencies";
 import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
-import { RetryingStore } from "./repeating-store";
+import { RetryingStore } from "./retrying-store";
 import { CallDeclaration } from "../calls/options";
 
 const DEFAULT_TTL_SECONDS = 10;

@@ -5,7 +5,7 @@ import type { Condition } from "../kv/transaction";
 import type { ClaimLease } from "./claim-source";
 import { isQueued } from "./contender-queue";
 import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";
-import { RetryingStore } from "./repeating-store";
+import { RetryingStore } from "./retrying-store";
 import { JsonError, toJsonValue } from "../json";
 
 /** A lock, leadership or job was lost, or lost before it was acquired. The `lost` signal has it as its reason. */

@@ -2,7 +2,7 @@ import { QuorateError } from "../errors";
 import { copyIfBytes, type Bytes } from "../values/bytes";
 import type { KeyValue } from "../values/key-value";
 import { PLAIN_CALL, type CallOptions } from "../calls/pending-call";
-import { retryWithBackoff } from "../calls/repeat";
+import { retryWithBackoff } from "../calls/retry-with-backoff";
 import { acquireClaim } from "./acquire-claim";
 import { Claim } from "./claim";
 import { contenderKeys, FIRST_CONTENDER, proclaimPlan } from "./contender-queue";
@@ -10,7 +10,7 @@ import { isContender, readContenders, type Contenders } from "./contenders";
 import { leaderEvents, type LeaderEvent, type LeaderEventSource } from "./leader-events";
 import type { RecipeDependencies, RecipeOptions } from "./recipe-dependencies";
 import type { WaitOptions } from "../calls/wait-options";
-import { commitPlan } from "./repeating-store";
+import { commitPlan } from "./retrying-store";
 import { callback, CallDeclaration, SIGNAL, type OptionsOf } from "../calls/options";
 
 export const OBSERVE_OPTIONS = {

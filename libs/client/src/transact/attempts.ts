@@ -5,7 +5,7 @@ import type { RangeResult, ResponseHeader } from "../values/results";
 import type { CallOptions } from "../calls/pending-call";
 import { untilAborted } from "../calls/abort";
 import { isRefusal } from "../calls/refusals";
-import { isTemporary, retryWithBackoff } from "../calls/repeat";
+import { isTemporary, retryWithBackoff } from "../calls/retry-with-backoff";
 import type { Admission } from "../policy/admission";
 import { stepOptions } from "../policy/retries";
 import { mayBeDueToLease, type ExpiringLeases } from "../kv/expiring-leases";
@@ -19,9 +19,9 @@ import {
   type PlanBuilder,
 } from "./commit-with-known-outcome";
 import type { Contention } from "./contention";
-import type { KeyQueues, KeyTicket } from "./key-turns";
+import type { KeyQueues, KeyTicket } from "./key-queues";
 import { Reservation, type ReservationKeys } from "./reservation";
-import { SpeculativeRead, InFlightWrite } from "./sent-write";
+import { SpeculativeRead, InFlightWrite } from "./speculative-read";
 import type { Sharing } from "./shared-commits";
 import { withAbsoluteKey, TransactionScope, type Transaction } from "./transaction-scope";
 

@@ -24,7 +24,7 @@ import { QuorateError } from "../errors";
 import type { KeyValue } from "../values/key-value";
 import type { CallOptions } from "../calls/pending-call";
 import { withDeadline } from "../calls/abort";
-import { retryWithBackoff } from "../calls/repeat";
+import { retryWithBackoff } from "../calls/retry-with-backoff";
 import { stepOptions } from "../policy/retries";
 import type { OperationResult, ResponseHeader, TransactionResult } from "../values/results";
 import {

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "@quorate/base";
 import { AccessError } from "../calls/access-error";
 import type { CallOptions } from "../calls/pending-call";
-import { retryWithBackoff } from "../calls/repeat";
+import { retryWithBackoff } from "../calls/retry-with-backoff";
 import { compare, operation, type TransactionBuilder } from "../kv/transaction";
 import { stepOptions } from "../policy/retries";
 import type { LeaseGrant, LeaseRenewal, TransactionResult } from "../values/results";

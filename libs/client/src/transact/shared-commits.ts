@@ -9,7 +9,7 @@
 import { systemScheduler, type Scheduler } from "@quorate/base";
 import type { ClientSpans } from "../calls/client-spans";
 import { hasHadNoEffect, isOversized } from "../calls/refusals";
-import { isTemporary } from "../calls/repeat";
+import { isTemporary } from "../calls/retry-with-backoff";
 import { isSampled } from "../calls/traces";
 import { QuorateError } from "../errors";
 import type { TransactionPlan } from "../kv/transaction";

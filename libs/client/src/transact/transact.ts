@@ -1,5 +1,5 @@
 import { cancelledError, invalidArgument, QuorateError } from "../errors";
-import { delay, isTemporary } from "../calls/repeat";
+import { delay, isTemporary } from "../calls/retry-with-backoff";
 import { absoluteGuard, checkGuard, GUARD_OPTIONS } from "../kv/guard";
 import { PLACE } from "../policy/admission";
 import type { ResponseHeader } from "../values/results";
@@ -9,7 +9,7 @@ import {
   type TransactDependencies,
   type TransactionFunction,
 } from "./attempts";
-import { KeyTicket } from "./key-turns";
+import { KeyTicket } from "./key-queues";
 import { SHARING, type Sharing } from "./shared-commits";
 import { assume } from "./transaction-scope";
 import { POSITIVE_INTEGER, callback, CallDeclaration, MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";

@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import { delay } from "../calls/repeat";
+import { delay } from "../calls/retry-with-backoff";
 
 /** A watch of new events whose first revision isn't known yet. */
 export interface StartingWatch {

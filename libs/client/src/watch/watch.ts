@@ -5,7 +5,7 @@ import type { WatchItem } from "@quorate/watch";
 import type { WatchStream } from "../calls/client-transport";
 import { forEachInTrace, type Traced } from "../calls/traces";
 import type { Bytes } from "../values/bytes";
-import { isTemporary, retryWithBackoff, type RetryOptions } from "../calls/repeat";
+import { isTemporary, retryWithBackoff, type RetryOptions } from "../calls/retry-with-backoff";
 import { invalidArgument, QuorateError } from "../errors";
 import { toKeyRange, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";

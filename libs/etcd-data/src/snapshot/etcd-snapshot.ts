@@ -24,7 +24,7 @@ import {
 } from "@quorate/state-machine";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { encodeEtcdAuth, encodeQuotaCommand, type ColumnRows } from "@quorate/wire";
-import { RetainedVersionWriter } from "./kept-versions";
+import { RetainedVersionWriter } from "./retained-version-writer";
 import type { SpoolFile } from "./spool-file";
 
 export interface EtcdSnapshotOptions {

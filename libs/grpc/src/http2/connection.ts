@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import type { Duplex } from "node:stream";
 import type { ChunkPool, Clock, Instant, Timer } from "@quorate/base";
 import { RateLimit, type RateLimitOptions } from "@quorate/fair";
-import { EarlyEndedStreams } from "./ended-early";
+import { EarlyEndedStreams } from "./early-ended-streams";
 import { ConnectionError, type Http2Limit } from "./errors";
 import { FrameReader, type FrameHandler } from "./frame-reader";
 import {
@@ -22,7 +22,7 @@ import {
 import { HeaderDecoder, LIST_BYTES_MAX, type HeaderFault, BAD_REQUEST, refusalStatus } from "./header-decoder";
 import { encodeHeaders, NO_TABLE } from "./header-encoder";
 import { PSEUDO, Role } from "./header-field";
-import { Http2FrameWriter } from "./output";
+import { Http2FrameWriter } from "./frame-writer";
 import { Http2Stream, type StreamConnection, type StreamWindows } from "./stream";
 
 export interface Http2ConnectionOptions {

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import type { OutgoingHttpHeaders } from "node:http2";
 import { compactLastChunk } from "@quorate/base";
-import type { WriteCallback } from "./output";
+import type { WriteCallback } from "./frame-writer";
 
 /** The connection as its streams use it. */
 export interface StreamConnection {

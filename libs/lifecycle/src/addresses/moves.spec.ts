@@ -10,7 +10,7 @@ import {
   decideNext,
   usedDirectoryWith,
 } from "../../testing/starting-member";
-import type { PeerServerInfo, PeerLeaderNotice, ReviewInput } from "../facts";
+import type { PeerServerInfo, PeerLeaderNotice, ReviewInput } from "../inputs";
 import { observe } from "../observations";
 import type { VacatedAddress } from "../record";
 import { abandonedPeerUrls, mergeVacated, recordAfterMove, stillVacated } from "./moves";

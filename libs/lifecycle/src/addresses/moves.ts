@@ -14,7 +14,7 @@
  *
  * A clone doesn't stop when it finds its original. It may be the cluster that people use, after a move by copying.
  */
-import type { StartInput, RunningMember } from "../facts";
+import type { StartInput, RunningMember } from "../inputs";
 import { lastListenedUrls, type Observations, type AddressAnnouncement } from "../observations";
 import { vacatedUrls, withAddresses, type Identity, type MemberRecord, type VacatedAddress } from "../record";
 

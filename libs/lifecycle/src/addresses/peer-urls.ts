@@ -1,4 +1,4 @@
-import type { RunningMember } from "../facts";
+import type { RunningMember } from "../inputs";
 import { listedUrls } from "../observations";
 import { splitBrainIn, vacatedUrls, type Addresses } from "../record";
 

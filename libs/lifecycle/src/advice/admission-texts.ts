@@ -1,5 +1,5 @@
 import { hexId } from "@quorate/base";
-import type { AdmissionRefusal, NamedMember } from "../facts";
+import type { AdmissionRefusal, NamedMember } from "../inputs";
 
 /** The advice on how to add a member. It names two methods, because a raft-node has no `--join`. */
 const HOW_TO_ADD = "start it with an empty directory and --join, or as `quorate member add` prints it";

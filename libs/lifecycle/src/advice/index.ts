@@ -1,11 +1,11 @@
 // What is the operator told? The decisions return values, and all texts are made here.
 export * from "./admission-texts";
-export * from "./folder-texts";
-export * from "./notes";
+export * from "./directory-texts";
+export * from "./warnings";
 export * from "./recovery-texts";
 export * from "./refusals";
 export * from "./remedy";
-export { retirementText, type UnusableDataReason } from "./unfit-data";
+export { retirementText, type UnusableDataReason } from "./unusable-data";
 export {
   copiesText,
   describeWait,

@@ -1,8 +1,8 @@
 import { hexId } from "@quorate/base";
-import type { Flags, MemberWithData, ListedBackups, OldInitialBackup, AdmissionVerdict } from "../facts";
+import type { Flags, MemberWithData, ListedBackups, OldInitialBackup, AdmissionVerdict } from "../inputs";
 import type { Retired } from "../record";
 import { remedyText, type Remedy } from "./remedy";
-import { retirementText, unusableDataText, type UnusableDataReason } from "./unfit-data";
+import { retirementText, unusableDataText, type UnusableDataReason } from "./unusable-data";
 import { copiesText, joinProblemsText, type UrlProblem } from "./waits";
 
 export type LeaderRefusal = Extract<AdmissionVerdict, { kind: "refused" | "expired" }>;

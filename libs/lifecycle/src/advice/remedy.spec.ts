@@ -1,4 +1,4 @@
-import type { OtherCluster } from "../facts";
+import type { OtherCluster } from "../inputs";
 import { revisionRangeText, otherClusterText, remedyFor, remedyText, type Remedy } from "./remedy";
 
 it.each<[Partial<OtherCluster>, RegExp, Remedy["kind"]]>([

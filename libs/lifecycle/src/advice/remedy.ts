@@ -1,5 +1,5 @@
 // The web UI shows these texts too, so this file imports only types.
-import type { OtherCluster, RestoredSide } from "../facts";
+import type { OtherCluster, RestoredSide } from "../inputs";
 
 /** A member, and its `--data-dir` if that is known. */
 export interface MemberLocation {

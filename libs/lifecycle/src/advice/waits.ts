@@ -1,8 +1,8 @@
 import { hexId } from "@quorate/base";
-import type { MemberWithData } from "../facts";
+import type { MemberWithData } from "../inputs";
 import type { NoLeader } from "../observations";
 import type { Remedy } from "./remedy";
-import { unusableDataText, type UnusableDataReason } from "./unfit-data";
+import { unusableDataText, type UnusableDataReason } from "./unusable-data";
 
 /** Why a peer URL led to no usable member. If `problem` is `undefined`, a member responded there, but it belongs to the wrong cluster. */
 export interface UrlProblem {

@@ -1,5 +1,5 @@
 import { IDENTITY } from "../../testing/starting-member";
-import type { QueriedInitialMember, InitialMemberResponse } from "../facts";
+import type { QueriedInitialMember, InitialMemberResponse } from "../inputs";
 import { NO_RECORD } from "../record";
 import { decideBootstrap, initialMemberResponse, type BootstrapDecision } from "./agreement";
 

@@ -16,7 +16,7 @@
  * The initial member with the lowest member id makes the agreement, and the others copy it. So all of them give the cluster the same id.
  */
 import { isMajority } from "@quorate/quorum";
-import type { QueriedInitialMember, Flags, InitialMemberResponse } from "../facts";
+import type { QueriedInitialMember, Flags, InitialMemberResponse } from "../inputs";
 import type { EarlierRun } from "../join";
 import type { BootstrapAgreement, MemberRecord } from "../record";
 import { checkBackupTarget, type BackupFindings } from "./backup-target";

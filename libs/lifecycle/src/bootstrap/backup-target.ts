@@ -5,7 +5,7 @@
  * The operator gives up backups by their time, and not by a flag that says "begin anyway". Such a flag stays in the settings, and would
  * also give up the backups of the new cluster at the next loss.
  */
-import type { QueryResponses, Flags, ListedBackups } from "../facts";
+import type { QueryResponses, Flags, ListedBackups } from "../inputs";
 import { ask, refuse, wait, type Step } from "../step";
 
 /**

@@ -1,5 +1,5 @@
 import { deriveLineageMark } from "@quorate/lineage";
-import { peerResponses, begunResponse, EMPTY_RESPONSE, INITIAL_MEMBERS, initialMemberStep } from "../../testing/empty-founder";
+import { peerResponses, begunResponse, EMPTY_RESPONSE, INITIAL_MEMBERS, initialMemberStep } from "../../testing/empty-initial-member";
 import {
   nextStepWithAdvice,
   AGREEMENT,
@@ -13,7 +13,7 @@ import {
   matchesText,
   UNUSED_DIRECTORY,
 } from "../../testing/starting-member";
-import type { QueryResponses, StartInput, Flags } from "../facts";
+import type { QueryResponses, StartInput, Flags } from "../inputs";
 import { NO_RECORD } from "../record";
 
 describe("the only initial member", () => {

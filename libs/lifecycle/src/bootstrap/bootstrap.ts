@@ -1,5 +1,5 @@
 import { deriveLineageMark } from "@quorate/lineage";
-import type { QueriedInitialMember, StartInput, PeerLeaderNotice } from "../facts";
+import type { QueriedInitialMember, StartInput, PeerLeaderNotice } from "../inputs";
 import { startFirstRun, joinAsLateInitialMember, type EarlierRun } from "../join";
 import { isAtBootstrapBrokers } from "../observations";
 import type { BootstrapAgreement } from "../record";

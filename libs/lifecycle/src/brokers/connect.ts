@@ -1,6 +1,6 @@
 // Each function returns the step that connects to the right brokers, or `undefined` if the process is connected to them already.
 import type { Lineage } from "@quorate/lineage";
-import type { StartInput, BrokerNetwork } from "../facts";
+import type { StartInput, BrokerNetwork } from "../inputs";
 import { successfulProbes, serverInfoQuery, safeUrlsToDial } from "../observations";
 import { lineageOf, mayBeClone, vacatedUrls, type Identity } from "../record";
 import { ask, type Step } from "../step";

@@ -16,7 +16,7 @@ import {
   withAdvice,
   type FakeResponses,
 } from "../../testing/starting-member";
-import type { StartInput, Flags, BrokerNetwork } from "../facts";
+import type { StartInput, Flags, BrokerNetwork } from "../inputs";
 import { NO_RECORD, type MemberRecord } from "../record";
 import { findCluster } from "./find-cluster";
 

@@ -8,7 +8,7 @@
  * Each exported function returns `undefined` once the member is where it belongs.
  */
 import { recoveryConfirmedAt, type RecoveryId } from "@quorate/lineage";
-import type { BrokerName, StartInput, PeerServerInfo, BrokerNetwork, ServerInfoFailure } from "../facts";
+import type { BrokerName, StartInput, PeerServerInfo, BrokerNetwork, ServerInfoFailure } from "../inputs";
 import { parseClusterIdSuffix, successfulProbes } from "../observations";
 import { hasRequestedId, withAddresses } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";

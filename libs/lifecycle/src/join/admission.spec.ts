@@ -18,7 +18,7 @@ import {
   withAdvice,
   type FakeResponses,
 } from "../../testing/starting-member";
-import type { StartInput, Flags } from "../facts";
+import type { StartInput, Flags } from "../inputs";
 import { NO_RECORD, type MemberRecord } from "../record";
 import { chooseRequestedRole } from "./admission";
 

@@ -1,5 +1,5 @@
 import type { AdmissionDelay, LeaderRefusal, UnusableDataReason } from "../advice";
-import type { AdmissionRequest, StartInput, RequestedRole, AdmissionVerdict } from "../facts";
+import type { AdmissionRequest, StartInput, RequestedRole, AdmissionVerdict } from "../inputs";
 import { findLeader, isClusterFailedOver, isClusterRecovered, isFromLeader } from "../observations";
 import { hasRequestedId, lineageOf } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";

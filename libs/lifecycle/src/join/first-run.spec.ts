@@ -9,7 +9,7 @@ import {
   withAdvice,
   type FakeResponses,
 } from "../../testing/starting-member";
-import type { StartInput } from "../facts";
+import type { StartInput } from "../inputs";
 import type { MemberRecord } from "../record";
 import { startFirstRun } from "./first-run";
 

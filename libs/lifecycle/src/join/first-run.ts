@@ -1,7 +1,7 @@
 import type { Lineage } from "@quorate/lineage";
 import { mergeVacated } from "../addresses";
 import { updateOwnBroker } from "../brokers";
-import type { StartInput, PeerLeaderNotice } from "../facts";
+import type { StartInput, PeerLeaderNotice } from "../inputs";
 import { haveDifferentRestorePoints, findLeader, isOfCluster } from "../observations";
 import { hasRequestedId, lineageOf, withAddresses, type Identity, type MemberRecord } from "../record";
 import { ask, wait, write, type Step } from "../step";

@@ -18,7 +18,7 @@ import {
   matchesText,
   UNUSED_DIRECTORY,
 } from "../../testing/starting-member";
-import type { QueryResponses, MemberReport } from "../facts";
+import type { QueryResponses, MemberReport } from "../inputs";
 import { reportForAwaitedVoter } from "./listed-member";
 
 /** `members` has a letter for each member: "s" is the one that asks, "t" has never run either, and a capital is a learner. */

@@ -6,7 +6,7 @@
  */
 import { hasVote, majorityOf } from "@quorate/quorum";
 import { listedPeerUrls } from "../advice";
-import type { StartInput, ListedMember, MemberList, MemberReport } from "../facts";
+import type { StartInput, ListedMember, MemberList, MemberReport } from "../inputs";
 import { isAtRenamedBrokers, isClusterRecovered, isFromLeader, isOfCluster } from "../observations";
 import type { Identity } from "../record";
 import { ask, refuse, wait, type Step } from "../step";

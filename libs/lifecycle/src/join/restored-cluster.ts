@@ -3,7 +3,7 @@
  *
  * The restored member has no majority alone, so no leader can admit the others, and no majority can confirm the member list. So a listed member may start under its listed id if the running members respond that it has never run (`runHistory` is "never-ran"). Only that guards against a member that has voted and lost its disk, because a cluster stays a restored one after its first election.
  */
-import type { StartInput, ListedMember } from "../facts";
+import type { StartInput, ListedMember } from "../inputs";
 import { isOfCluster } from "../observations";
 import { ask, type Step } from "../step";
 import { startFirstRun } from "./first-run";

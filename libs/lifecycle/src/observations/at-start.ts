@@ -1,8 +1,8 @@
 // What a starting member can observe of other clusters. A function that returns a `HostQuery` needs that query's response first.
 import { findAncestor, ANCESTORS_MAX, supersedes, type Lineage } from "@quorate/lineage";
-import type { StartInput, HostQuery } from "../facts";
+import type { StartInput, HostQuery } from "../inputs";
 import { lineageOf, vacatedUrls, type Identity } from "../record";
-import { successfulProbes, withoutOriginals } from "./greetings";
+import { successfulProbes, withoutOriginals } from "./server-infos";
 import { mustReactTo, toForeignMembers, selectSuccessors, type Successor } from "./successors";
 
 /** Returns the members of clusters that have replaced this member's cluster. The one that decides comes first. */

@@ -1,5 +1,5 @@
 import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
-import type { PeerLeaderNotice } from "../facts";
+import type { PeerLeaderNotice } from "../inputs";
 
 /** Why there is no leader to ask. */
 export type NoLeader =

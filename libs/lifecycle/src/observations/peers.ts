@@ -1,5 +1,5 @@
 import type { RecoveryId } from "@quorate/lineage";
-import type { PeerLeaderNotice, OtherCluster, ReviewInput, RunningMember } from "../facts";
+import type { PeerLeaderNotice, OtherCluster, ReviewInput, RunningMember } from "../inputs";
 import type { VacatedAddress } from "../record";
 import { isFromLeader, isOfCluster } from "./leaders";
 

@@ -5,7 +5,7 @@
 import { hexId } from "@quorate/base";
 import { supersedes, type Lineage } from "@quorate/lineage";
 import { RESTORED_TERM } from "../data-directory";
-import type { PeerLeaderNotice, RestoredSide, ReviewInput, RunningMember } from "../facts";
+import type { PeerLeaderNotice, RestoredSide, ReviewInput, RunningMember } from "../inputs";
 import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
 

@@ -14,9 +14,9 @@ import {
   type Fork,
   type Lineage,
 } from "@quorate/lineage";
-import type { PeerServerInfo } from "../facts";
+import type { PeerServerInfo } from "../inputs";
 import type { MemberRecord, OtherSide } from "../record";
-import { parseClusterIdSuffix } from "./greetings";
+import { parseClusterIdSuffix } from "./server-infos";
 
 /** A member of another cluster that this member has detected. */
 export interface ForeignMember {

@@ -1,5 +1,5 @@
 import { OWN_LINEAGE, createReviewInput } from "../../testing/running-member";
-import type { ReviewInput } from "../facts";
+import type { ReviewInput } from "../inputs";
 import { ACTIVE_RECORD } from "../record";
 import { observeVoters } from "./voters";
 

@@ -1,5 +1,5 @@
 import { findAncestor, isSameCluster } from "@quorate/lineage";
-import type { InitialMemberResponse, MemberWithData, ReviewInput } from "../facts";
+import type { InitialMemberResponse, MemberWithData, ReviewInput } from "../inputs";
 
 /** The other voters of a leaderless member, grouped by their responses. */
 export interface VoterObservations {

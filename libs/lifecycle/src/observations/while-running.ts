@@ -1,8 +1,8 @@
-import type { OtherCluster, ReviewInput, SideReport } from "../facts";
+import type { OtherCluster, ReviewInput, SideReport } from "../inputs";
 import { mayBeClone } from "../record";
-import { successfulProbes, safeUrlsToDial, withoutOriginals } from "./greetings";
+import { successfulProbes, safeUrlsToDial, withoutOriginals } from "./server-infos";
 import { listedUrls, observePeers, type PeerObservations } from "./peers";
-import { foreignClusterOnOtherBrokers, foreignClusterOnSameBrokers, type ForeignCluster } from "./strangers";
+import { foreignClusterOnOtherBrokers, foreignClusterOnSameBrokers, type ForeignCluster } from "./foreign-clusters";
 import { mustReactTo, toForeignMembers, selectSuccessors, type ForeignMember, type Successor } from "./successors";
 import { observeVoters, type VoterObservations } from "./voters";
 

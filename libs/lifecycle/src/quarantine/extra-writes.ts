@@ -1,5 +1,5 @@
 import { compareWithCluster, isSameCluster, isSourceOf, type Copy, type Lineage } from "@quorate/lineage";
-import type { QueryResponses, StartInput } from "../facts";
+import type { QueryResponses, StartInput } from "../inputs";
 import { findLeader } from "../observations";
 import { lineageOf, type ExtraWrites, type MemberRecord, type Retired } from "../record";
 import { ask, write, type Step } from "../step";

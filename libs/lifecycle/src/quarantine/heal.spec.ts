@@ -13,7 +13,7 @@ import {
   matchesText,
   directoryUsedBy,
 } from "../../testing/starting-member";
-import type { DiskState } from "../facts";
+import type { DiskState } from "../inputs";
 import { ACTIVE_RECORD } from "../record";
 
 describe("a member that must not vote with its data", () => {

@@ -1,6 +1,6 @@
 import type { RefusalReason, UnusableDataReason } from "../advice";
 import { connectAsMember } from "../brokers";
-import type { StartInput } from "../facts";
+import type { StartInput } from "../inputs";
 import { requestAdmission } from "../join";
 import { retirementIn, type Identity, type Retired } from "../record";
 import { ask, refuse, write, type Step } from "../step";

@@ -1,5 +1,5 @@
 import { findClusterToRejoin } from "../brokers";
-import type { StartInput } from "../facts";
+import type { StartInput } from "../inputs";
 import { requestAdmission, chooseRequestedRole } from "../join";
 import { isClusterFailedOver } from "../observations";
 import type { Retired } from "../record";

@@ -1,6 +1,6 @@
 import { isSameCluster, recoveryConfirmedAt, supersedes, type Ancestor } from "@quorate/lineage";
 import { findSignOfLife, mostUpToDateFirst, type SurveyedCopy, type Survey } from "../recovery";
-import type { RecoveryInput, RecoveryOptions } from "./facts";
+import type { RecoveryInput, RecoveryOptions } from "./input";
 import type { CopyChoice, RecoveryDirectory, SplitBrainSide } from "./plans";
 import { ask, refuse, type RecoveryStep } from "./steps";
 

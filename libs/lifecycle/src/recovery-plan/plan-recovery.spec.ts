@@ -1,7 +1,7 @@
 import type { Lineage } from "@quorate/lineage";
 import { ACTIVE_RECORD, type MemberRecord } from "../record";
 import type { SurveyedCopy, Survey } from "../recovery";
-import type { RecoveryResponses, RecoveryOptions } from "./facts";
+import type { RecoveryResponses, RecoveryOptions } from "./input";
 import { planRecovery } from "./plan-recovery";
 import type { NewClusterPlan, RecoveryDirectory } from "./plans";
 import type { WitnessReading } from "./witness-reading";

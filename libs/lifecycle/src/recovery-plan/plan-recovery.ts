@@ -9,7 +9,7 @@ import { isStandby } from "@quorate/quorum";
 import { lineageOf, mayBeClone, retirementIn, splitBrainIn } from "../record";
 import { reportLosses, type Survey } from "../recovery";
 import { chooseCopy } from "./choose-copy";
-import type { RecoveryInput } from "./facts";
+import type { RecoveryInput } from "./input";
 import type { CopyChoice, NewClusterPlan, RecoveryPlan, RecoveryDirectory, SplitBrainSide } from "./plans";
 import { ask, refuse, type RecoveryStep } from "./steps";
 import { findCleanStopNotes, evaluateWitness, provesLoss, type WitnessFinding } from "./witness-finding";

@@ -2,7 +2,7 @@ import { lossIndexOf } from "@quorate/lineage";
 import { FAILED_OVER, REQUEST } from "../../testing/recovered-cluster";
 import { CORRUPTION, FORK, LINEAGE, USED_RECORD } from "../../testing/starting-member";
 import { OBSTACLE_TEXTS } from "../advice";
-import type { DiskState } from "../facts";
+import type { DiskState } from "../inputs";
 import { recordAfterRecovery, findObstacle, createSourceIntent, type IntentObstacle } from "./in-place";
 
 describe("the source of a recovery", () => {

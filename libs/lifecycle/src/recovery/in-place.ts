@@ -16,7 +16,7 @@
  * anything, and a member that was down follows whenever it returns.
  */
 import { findAncestor, ancestorsAfterRecovery, compareLogEnds, type Fork, type Lineage } from "@quorate/lineage";
-import type { QueryResponses, DiskState } from "../facts";
+import type { QueryResponses, DiskState } from "../inputs";
 import { NONE, retirementIn, withAddresses, type RecoveryIntent, type MemberRecord } from "../record";
 
 /** How long the intent of a failover stays valid. A source that has not begun by then drops it, because the operator has probably taken another course. */

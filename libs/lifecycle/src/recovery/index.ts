@@ -13,4 +13,4 @@ export {
   type SignOfLife,
   type Survey,
 } from "./survey";
-export { buildSurvey, membersToQuery, withDisplayName, type SurveyResponse } from "./survey-answers";
+export { buildSurvey, membersToQuery, withDisplayName, type SurveyResponse } from "./survey-responses";

@@ -1,4 +1,4 @@
-import type { OtherCluster } from "../facts";
+import type { OtherCluster } from "../inputs";
 import type { ForeignCluster } from "../observations";
 import type { Conflict } from "../split-brain";
 

@@ -8,7 +8,7 @@ import {
   runReview,
 } from "../../testing/running-member";
 import { FLAGS, serverInfo, LINEAGE, USED_RECORD, matchesText, withAdvice } from "../../testing/starting-member";
-import type { InitialMemberResponse, PeerLeaderNotice } from "../facts";
+import type { InitialMemberResponse, PeerLeaderNotice } from "../inputs";
 
 const stranger = (name: string, leader?: bigint) =>
   noticeOfM2({ name, leader, lineage: { clusterId: 4n, ancestors: [] } });

@@ -1,6 +1,6 @@
 import { isMajority } from "@quorate/quorum";
 import { stillVacated } from "../addresses";
-import type { PeerLeaderNotice, OtherCluster, ReviewInput, RunningMember, PeerGossip } from "../facts";
+import type { PeerLeaderNotice, OtherCluster, ReviewInput, RunningMember, PeerGossip } from "../inputs";
 import { isFreshRestore, observe, findOtherRestores, groupByRestorePoint, type Observations } from "../observations";
 import { mayBeClone, vacatedUrls, type RecordChange } from "../record";
 import { isUnusedSinceRecovery, reactAsPredecessor, reactAsSuccessor, type Reaction } from "../split-brain";

@@ -10,7 +10,7 @@ import {
 } from "../../testing/recovered-cluster";
 import { effectsOf, recordAfter } from "../../testing/running-member";
 import { REPLACED_AT, USED_RECORD } from "../../testing/starting-member";
-import type { PeerLeaderNotice } from "../facts";
+import type { PeerLeaderNotice } from "../inputs";
 import { ACTIVE_RECORD } from "../record";
 
 describe("a running member of a predecessor", () => {

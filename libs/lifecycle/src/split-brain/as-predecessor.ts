@@ -1,5 +1,5 @@
 import type { RecoveryId } from "@quorate/lineage";
-import type { RunningMember, SideReport } from "../facts";
+import type { RunningMember, SideReport } from "../inputs";
 import type { Observations, Successor } from "../observations";
 import { fencedBy, type OtherSide, type RecordChange } from "../record";
 import type { Conflict, Reaction } from "./reaction";

@@ -2,7 +2,7 @@ import { withLossConfirmed } from "@quorate/lineage";
 import { NEW_LINEAGE, REPLACED_ANCESTOR, reviewInCluster, SERVING, sideReport } from "../../testing/recovered-cluster";
 import { effectsOf, recordAfter } from "../../testing/running-member";
 import { FLAGS, serverInfo, USED_RECORD } from "../../testing/starting-member";
-import type { PeerLeaderNotice, SideReport } from "../facts";
+import type { PeerLeaderNotice, SideReport } from "../inputs";
 
 describe("a running member of a successor", () => {
   const unused = { writes: { writtenAfter: 0, isUnused: true, lacksEntry: () => false } };

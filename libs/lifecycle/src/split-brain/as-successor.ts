@@ -1,5 +1,5 @@
 import { recoveryConfirmedAt } from "@quorate/lineage";
-import type { RunningMember } from "../facts";
+import type { RunningMember } from "../inputs";
 import type { ReceivedSideReport, Observations } from "../observations";
 import { splitBrainIn } from "../record";
 import type { Reaction } from "./reaction";

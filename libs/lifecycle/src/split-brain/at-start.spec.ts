@@ -22,7 +22,7 @@ import {
   successorWithMark,
   usedDirectoryWith,
 } from "../../testing/starting-member";
-import type { OwnData } from "../facts";
+import type { OwnData } from "../inputs";
 import type { MemberRecord } from "../record";
 
 describe("a member of a replaced cluster", () => {

@@ -1,6 +1,6 @@
 // Raft is stopped at a start, so no write can arrive between the verdict and its effect. That is why only a starting member yields to another cluster.
 import { compareWithCluster, recoveryIdOf, type Lineage } from "@quorate/lineage";
-import type { QueryResponses, StartInput } from "../facts";
+import type { QueryResponses, StartInput } from "../inputs";
 import { findSuccessors, type Successor } from "../observations";
 import { describeExtraWrites } from "../quarantine";
 import {

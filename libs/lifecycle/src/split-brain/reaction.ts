@@ -1,4 +1,4 @@
-import type { SideReport } from "../facts";
+import type { SideReport } from "../inputs";
 import type { RecordChange } from "../record";
 
 /** What a running member does about its predecessor or its successor. */

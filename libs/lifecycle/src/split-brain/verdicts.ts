@@ -19,7 +19,7 @@
  * seconds count as confirmed. They are quarantined and reported, like all writes that the successor lacks.
  */
 import { compareLogEnds, hasOutlived, passesFork, type Lineage } from "@quorate/lineage";
-import type { OwnData } from "../facts";
+import type { OwnData } from "../inputs";
 import type { ReceivedSideReport, Successor } from "../observations";
 import { fencedBy, type MemberRecord, type RecordChange } from "../record";
 

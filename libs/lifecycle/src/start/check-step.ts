@@ -1,5 +1,5 @@
 import { invariant } from "@quorate/base";
-import type { StartInput } from "../facts";
+import type { StartInput } from "../inputs";
 import { checkTransitions, retirementIn, recordStatesOf } from "../record";
 import type { Run, Step } from "../step";
 import { resolveIdentity } from "./identity";

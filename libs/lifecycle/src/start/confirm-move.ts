@@ -8,7 +8,7 @@
  */
 import { abandonedPeerUrls, watchedUrls } from "../addresses";
 import { connectAsPossibleClone } from "../brokers";
-import type { StartInput } from "../facts";
+import type { StartInput } from "../inputs";
 import { lastListenedUrls } from "../observations";
 import { vacatedUrls, withAddresses, type Identity } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";

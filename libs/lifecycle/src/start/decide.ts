@@ -1,4 +1,4 @@
-import type { StartInput } from "../facts";
+import type { StartInput } from "../inputs";
 import { withoutReplacedClusters } from "../observations";
 import { refuse, type Step } from "../step";
 import { checkStep } from "./check-step";

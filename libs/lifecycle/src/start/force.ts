@@ -1,7 +1,7 @@
 // `--force-new-cluster` makes a member the only one of a new cluster.
 import { findAncestor, ancestorsAfterForce, deriveLineageMark } from "@quorate/lineage";
 import { connectAsForced } from "../brokers";
-import type { StartInput } from "../facts";
+import type { StartInput } from "../inputs";
 import { lineageOf, retirementIn, withAddresses, type Identity } from "../record";
 import { ask, refuse, write, type Step } from "../step";
 

@@ -1,4 +1,4 @@
-import type { StartInput } from "../facts";
+import type { StartInput } from "../inputs";
 import { admittedIdOf, type Identity } from "../record";
 import { ask, write, type Step } from "../step";
 

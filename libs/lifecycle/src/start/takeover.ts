@@ -1,5 +1,5 @@
 import { connectForTakeover } from "../brokers";
-import type { StartInput, DiskState } from "../facts";
+import type { StartInput, DiskState } from "../inputs";
 import { startFirstRun } from "../join";
 import { hasSuccessorAtPeers } from "../observations";
 import type { Identity } from "../record";

@@ -11,7 +11,7 @@
 import { abandonedPeerUrls, recordAfterMove } from "../addresses";
 import type { StartWarning } from "../advice";
 import { connectAsMember } from "../brokers";
-import type { StartInput } from "../facts";
+import type { StartInput } from "../inputs";
 import { requestAdmission, joinUnderNewId, needsNewId, chooseRequestedRole } from "../join";
 import { findLeader, findRunningOriginal } from "../observations";
 import { healUnusableData, quarantineReplacedData } from "../quarantine";

@@ -12,7 +12,7 @@ import {
   matchesText,
   UNUSED_DIRECTORY,
 } from "../../testing/starting-member";
-import type { Flags } from "../facts";
+import type { Flags } from "../inputs";
 
 describe("a first start", () => {
   it.each<[string, Partial<Flags>, boolean]>([

@@ -1,7 +1,7 @@
 import type { RefusalReason } from "../advice";
 import { bootstrap } from "../bootstrap";
 import { findCluster } from "../brokers";
-import type { StartInput } from "../facts";
+import type { StartInput } from "../inputs";
 import { hasAbandonedFormerId, joinAsAdded, joinUnderNewId, needsNewId, joinRestoredCluster } from "../join";
 import { refuse, type Step } from "../step";
 

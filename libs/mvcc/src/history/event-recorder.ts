@@ -9,7 +9,7 @@ import {
   writeEventRowHeader,
 } from "../rows/event-row";
 import type { Event, Revision, ValueLocation } from "../model/types";
-import type { RepeatedChangeTracker } from "./simple-revisions";
+import type { RepeatedChangeTracker } from "./repeated-change-tracker";
 
 const RETAINED_BUFFER_BYTES_MAX = 4 << 20;
 /** Space that is reserved before the first event, for the header of its row. */

@@ -2,7 +2,7 @@ import { compareBytes, EMPTY_BYTES, utf8, writeUint64 } from "@quorate/base";
 import { ByteWriter } from "../rows/byte-writer";
 import { firstEventRow } from "./event-log";
 import { decodeEventRow } from "../rows/event-row";
-import { DeferredValuesCrc } from "./late-values-crc";
+import { DeferredValuesCrc } from "./deferred-values-crc";
 import { modRevisionOfHistoryKey, prefixOfHistoryKey, userKeyOfPrefix } from "../rows/history-row";
 import { modRevisionOfLatest } from "../rows/latest-row";
 import { writeAfterValue, writeBeforeValue, writeTombstone } from "../rows/stored-key-value";

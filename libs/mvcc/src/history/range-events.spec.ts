@@ -9,7 +9,7 @@ import { NO_LEASE, type Event, type KeyRange } from "../model/types";
 import { compactEvents, NO_COMPACTION } from "./compaction";
 import { readEvents } from "./event-log";
 import { readRangeEvents, type RangeEventsLimits } from "./range-events";
-import { RepeatedChangeTracker } from "./simple-revisions";
+import { RepeatedChangeTracker } from "./repeated-change-tracker";
 
 const INLINE_BYTES_MAX = 1;
 

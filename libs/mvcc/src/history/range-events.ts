@@ -24,7 +24,7 @@ import {
 import { hasValueReference, modRevisionOfLatest, readValueReference } from "../rows/latest-row";
 import { decodeHistoryVersion, decodeLatestVersion, withValues } from "../rows/stored-version";
 import { readEvents } from "./event-log";
-import type { RepeatedChangeTracker } from "./simple-revisions";
+import type { RepeatedChangeTracker } from "./repeated-change-tracker";
 
 /** The store whose events are read. */
 export interface EventStore {

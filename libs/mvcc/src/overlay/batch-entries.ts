@@ -1,5 +1,5 @@
 import { binaryString } from "@quorate/base";
-import { PrefetchedEntries } from "./expected-entries";
+import { PrefetchedEntries } from "./prefetched-entries";
 import { keyFromBinaryString } from "../rows/named-rows";
 import { RemovedKeys } from "../changes/removed-keys";
 import type { Revision } from "../model/types";

@@ -18,7 +18,7 @@ import {
   versionOfLatest,
 } from "../rows/latest-row";
 import type { BatchCost } from "../changes/merged-rows";
-import type { TxnStore } from "../transactions/operations";
+import type { TxnStore } from "../transactions/operation-runner";
 import { OverlayView } from "../overlay/overlay-view";
 import type { RemovedSpan } from "../changes/removed-keys";
 import { RunningTxn } from "../transactions/running-txn";

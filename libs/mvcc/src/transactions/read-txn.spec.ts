@@ -8,7 +8,7 @@ import {
   revision,
   txnRequest,
 } from "../../testing/requests";
-import { ResponseBudget } from "../ranges/answer-room";
+import { ResponseBudget } from "../ranges/response-budget";
 import { ReadTxn, type ReadTxnResult } from "./read-txn";
 import { choosePath, runTxn } from "./txn";
 import type { RangeRequest, RequestOp, TxnRequest } from "../model/types";

@@ -1,5 +1,5 @@
 import { decodeUtf8 } from "@quorate/base";
-import { ResponseBudget } from "../ranges/answer-room";
+import { ResponseBudget } from "../ranges/response-budget";
 import { checkTxn, choosePath, runTxn } from "./txn";
 import { MvccFixture } from "../../testing/mvcc-fixture";
 import {

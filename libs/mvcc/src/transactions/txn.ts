@@ -1,9 +1,9 @@
 import { assertNever, invariant } from "@quorate/base";
-import type { ResponseBudget } from "../ranges/answer-room";
+import type { ResponseBudget } from "../ranges/response-budget";
 import { checkPutOfTxn, checkRangeOfTxn, type LeaseTable, type StoreRevisions } from "./checks";
 import { evaluateCompare } from "./compare";
 import type { MvccError } from "../model/errors";
-import { OperationRunner, withoutPrevKv, type TxnStore } from "./operations";
+import { OperationRunner, withoutPrevKv, type TxnStore } from "./operation-runner";
 import type { KeyRange, RequestOp, ResponseOp, Revision, TxnRequest, TxnResponse } from "../model/types";
 import type { ReadView } from "../model/view";
 

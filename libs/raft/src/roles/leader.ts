@@ -32,7 +32,7 @@ import { Rounds } from "../tracker/rounds";
 import { Tracker } from "../tracker/tracker";
 import type { Configuration, Entry, EntryType, LogIndex, MemberId, StateView, Term } from "../types";
 import type { RaftMember } from "../member/member";
-import { LeaderWitnessPolicy } from "./witness-keeper";
+import { LeaderWitnessPolicy } from "./leader-witness-policy";
 import { replicate } from "./replicate";
 import type { ProposalType, RoleBehaviour, Transitions } from "./role-behaviour";
 

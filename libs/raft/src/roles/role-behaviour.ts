@@ -2,7 +2,7 @@ import type { Message } from "../message";
 import type { PeerStatus } from "../status";
 import type { LogRetention } from "../snapshot/log-compaction";
 import type { Configuration, EntryType, LogIndex, MemberId, Role, StateView, Term } from "../types";
-import type { LeaderWitnessPolicy } from "./witness-keeper";
+import type { LeaderWitnessPolicy } from "./leader-witness-policy";
 
 /** Entry types that a client of the core may propose. */
 export type ProposalType = Exclude<EntryType, "empty">;

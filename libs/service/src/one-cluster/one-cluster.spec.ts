@@ -3,7 +3,7 @@ import type { ClusterIdentity, Lineage } from "@quorate/lineage";
 import { parseClusterName } from "@quorate/protocol";
 import { DirectConnections, type Transport } from "@quorate/transport";
 import { encodeLeaderNotice, hasOneReceiver, Subjects, type LeaderNotice } from "@quorate/wire";
-import { PoisonedBuffer } from "../../../transport/testing/lane";
+import { PoisonedBuffer } from "../../../transport/testing/transit-queue";
 import { MemoryChannels } from "../../../transport/testing/memory-channels";
 import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import { ClusterBinding, type ClusterBindingOptions } from "./cluster-binding";

@@ -1,5 +1,5 @@
 import type { MemberId } from "@quorate/raft";
-import { bootstrapMembership } from "../restoring/founding";
+import { bootstrapMembership } from "../restoring/restore-bootstrap";
 import { changeMembership } from "./change-membership";
 import { EMPTY_MEMBERSHIP, type Membership, type MembershipChange } from "./membership";
 import { decodeMembership, encodeMembership } from "./membership-row";

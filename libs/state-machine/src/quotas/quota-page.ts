@@ -1,7 +1,7 @@
 import type { AccessControl, Caller } from "@quorate/auth";
 import { afterPrefix, compareBytes, concatBytes, EMPTY_BYTES, equalBytes, utf8 } from "@quorate/base";
 import type { StoreRevisions } from "@quorate/mvcc";
-import type { QuotaAccount } from "./account";
+import type { QuotaAccount } from "./quota-account";
 import type { PrefixTable } from "./prefix-table";
 import { isLiveQuota, type Quota, type QuotaPage, type QuotaQuery } from "./quota";
 

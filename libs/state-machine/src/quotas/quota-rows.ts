@@ -10,7 +10,7 @@ import {
 } from "@quorate/base";
 import { readLease, writeLease, type LeaseId } from "@quorate/lease";
 import type { StateView } from "../columns";
-import { QuotaAccount } from "./account";
+import { QuotaAccount } from "./quota-account";
 import { QUOTA_LIMIT_NAMES, type QuotaDefinition, type QuotaLimitName } from "./quota";
 
 /*

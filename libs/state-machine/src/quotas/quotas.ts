@@ -3,7 +3,7 @@ import { copyBytes, crc32, EMPTY_BYTES, ScratchMemory, utf8 } from "@quorate/bas
 import type { LeaseId } from "@quorate/lease";
 import type { KeySizeListener, ReadView, Revision, StoreRevisions } from "@quorate/mvcc";
 import type { StateBatch, StateView } from "../columns";
-import { QuotaAccount } from "./account";
+import { QuotaAccount } from "./quota-account";
 import { PrefixTable } from "./prefix-table";
 import {
   withDefaultLimits,

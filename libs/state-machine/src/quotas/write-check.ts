@@ -11,7 +11,7 @@ import {
   type TxnPath,
   type TxnRequest,
 } from "@quorate/mvcc";
-import type { QuotaAccount, UsageDelta } from "./account";
+import type { QuotaAccount, UsageDelta } from "./quota-account";
 import { isKubernetesObject } from "./kubernetes-objects";
 import type { PrefixTable } from "./prefix-table";
 import type { QuotaExceededError } from "./quota";

@@ -1,7 +1,7 @@
 import { ScratchMemory, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { StateBatch } from "../columns";
-import { QuotaAccount } from "../quotas/account";
+import { QuotaAccount } from "../quotas/quota-account";
 import type { QuotaDefinition } from "../quotas/quota";
 import { accountKey, encodeAccount, storedAccounts } from "../quotas/quota-rows";
 import { STEP_ROWS, type RestoringStore } from "./restoring-store";

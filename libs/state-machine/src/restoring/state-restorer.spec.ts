@@ -8,7 +8,7 @@ import { fullRows, incrementRows } from "../../testing/backup-rows";
 import { StateFixture } from "../../testing/state-fixture";
 import { STATE_COLUMNS, type StateColumn } from "../columns";
 import type { Command } from "../types";
-import type { RestoreBootstrap } from "./founding";
+import type { RestoreBootstrap } from "./restore-bootstrap";
 import { RESTORED_LEASE_TTL_SECONDS } from "./restored-leases";
 import type { RestoredRows } from "./restoring-store";
 import { RestoreError, StateRestorer } from "./state-restorer";

@@ -29,7 +29,7 @@ import { StateMachine } from "../state-machine";
 import { COLUMN_USES, DATA_COLUMNS, isStateColumn, type StateColumn } from "../columns";
 import type { AppliedPosition } from "../types";
 import { countStoredBytesInSteps } from "../stored-bytes";
-import { bootstrapMembership, type RestoreBootstrap } from "./founding";
+import { bootstrapMembership, type RestoreBootstrap } from "./restore-bootstrap";
 import { ReplacedRows } from "./replaced-rows";
 import { replaceAccess, type AuthAndQuotas } from "./restored-access";
 import { repairLeases } from "./restored-leases";

@@ -1,5 +1,5 @@
 import { Histogram, invariant } from "@quorate/base";
-import { guardTelemetry } from "../contain";
+import { guardTelemetry } from "../guard-telemetry";
 
 export type Labels = Readonly<Record<string, string>>;
 

@@ -10,7 +10,7 @@ import {
   type Fragmenter,
   type FragmentPart,
 } from "./fragment";
-import { fetchDeferredResponse, deferredResponseSize } from "./answer-part-server";
+import { fetchDeferredResponse, deferredResponseSize } from "./deferred-response";
 import { withoutFragment, type Reassembler } from "./reassembler";
 
 /** A timeout may be reported this much later, so that close deadlines share a timer. */

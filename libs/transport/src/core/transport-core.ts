@@ -18,13 +18,13 @@ import type {
   TransportStatus,
 } from "../transport";
 import { encodeFragment, FRAGMENT_HEADER, Fragmenter, type FragmentPart } from "./fragment";
-import { deferredResponseHeaders, ResponsePartServer, splitIntoParts, type DeferredParts } from "./answer-part-server";
+import { deferredResponseHeaders, ResponsePartServer, splitIntoParts, type DeferredParts } from "./deferred-response";
 import { InstanceSubjects } from "./instance-subjects";
-import { PacedResponses, type SendSteps } from "./paced-answers";
+import { PacedResponses, type SendSteps } from "./paced-responses";
 import { Reassembler, type RequestMemoryBudget } from "./reassembler";
 import { RequestMux } from "./request-mux";
 import { StreamedParts } from "./streamed-parts";
-import { SubscriptionReceiver } from "./subscription-intake";
+import { SubscriptionReceiver } from "./subscription-receiver";
 
 export interface TransportCoreOptions {
   /** Larger payloads are sent in parts of this size. Default 512 KiB: half of a broker's usual limit. */

@@ -1,13 +1,13 @@
 import { seededPrng, decodeUtf8, utf8, VirtualTime } from "@quorate/base";
 import type { LinkMessage } from "../broker-link";
-import { PoisonedBuffer } from "../../testing/lane";
+import { PoisonedBuffer } from "../../testing/transit-queue";
 import { MemoryNetwork } from "../../testing/memory-network";
 import { FaultPlan } from "../../testing/network-faults";
 import type { RequestResult, Transport } from "../transport";
 import { MemoryChannels } from "../../testing/memory-channels";
 import { DirectConnections } from "./direct-connections";
 import { DirectSession } from "./direct-session";
-import { HELLO_HEADER } from "./greeting";
+import { HELLO_HEADER } from "./handshake";
 
 /** A node that answers on `own.*`, and a gateway that asks it. */
 class TestProcess {

@@ -14,10 +14,10 @@ import {
   createProof,
   type DirectHello,
   type Offer,
-} from "./greeting";
+} from "./handshake";
 import { Offers } from "./offers";
 import type { PeerChannel, PeerChannels } from "./peer-channels";
-import { SubjectRoute } from "./way";
+import { SubjectRoute } from "./subject-route";
 
 export interface DirectLinkOptions {
   /** True if exactly one client receives the messages to `subject`. Only these can use a direct connection. */

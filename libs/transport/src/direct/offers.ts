@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { LinkReceiver } from "../broker-link";
-import { channelKey, verifyProof, createProof, type DirectHello, type Offer } from "./greeting";
+import { channelKey, verifyProof, createProof, type DirectHello, type Offer } from "./handshake";
 import type { PeerChannel, PeerChannels } from "./peer-channels";
 import type { DirectSession } from "./direct-session";
 

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import type { Socket } from "node:net";
-import { verifyProof, createProof } from "../direct/greeting";
+import { verifyProof, createProof } from "../direct/handshake";
 import type { ChannelSecret } from "../direct/peer-channels";
 
 const NONCE_BYTES = 24;

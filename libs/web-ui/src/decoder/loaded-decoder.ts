@@ -1,6 +1,6 @@
 // Replaces `@quorate/kubernetes` in the web UI's main bundle. Its exports are set once the lazily loaded decoder script has run, so only the children of `WithDecoder` may use them.
 import { NoResponseError, readText } from "../gateway/requests";
-import { ObservableValue } from "../observed";
+import { ObservableValue } from "../observable-value";
 import type * as Decoder from "./main";
 
 export let compareValues: typeof Decoder.compareValues;

@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from "preact";
 import { polled, useLive } from "../loading";
-import { useObservable } from "../observed";
+import { useObservable } from "../observable-value";
 import { Loaded } from "../parts/loaded";
 import { isDecoderLoaded, loadDecoder } from "./loaded-decoder";
 

@@ -1,4 +1,4 @@
-import { ObservableValue } from "../observed";
+import { ObservableValue } from "../observable-value";
 
 // The status codes of gRPC.
 const INVALID_ARGUMENT = 3;

@@ -5,7 +5,7 @@ import { session } from "../gateway/requests";
 import { readRights, type Rights } from "../gateway/rights";
 import { polled, useLive, type Live } from "../loading";
 import { isCovered, namedRanges, type KeyRange, type NamedRange } from "../values/key-ranges";
-import { linkTo, type ViewRoute } from "../values/place-text";
+import { linkTo, type ViewRoute } from "../values/view-route";
 import { Loaded } from "./loaded";
 
 const RIGHTS = polled(readRights, { everyMs: 30_000, needs: "gateway" });

@@ -5,7 +5,7 @@ import { readRevisionAt } from "../gateway/cluster";
 import { readRevision } from "../gateway/keys";
 import { CHANGES_MAX, type ChangeList } from "../gateway/watches";
 import { polled, useLive } from "../loading";
-import { replaceRoute, useRoute } from "../place";
+import { replaceRoute, useRoute } from "../router";
 import { Loaded } from "./loaded";
 
 /** Finds the revision at which a list of changes begins, and puts it into the URL. So a link or the back button gives the same list. */

@@ -1,8 +1,8 @@
 // The controls by which a user changes what a view shows. Each keeps its DOM element while the URL changes, and so keeps the focus.
 import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { goTo, useRoute } from "../place";
-import { pageStarts, withPageStarts } from "../values/place-text";
+import { goTo, useRoute } from "../router";
+import { pageStarts, withPageStarts } from "../values/view-route";
 
 /** Returns a submit handler that passes the form's fields to a callback, instead of sending them. */
 export function submitHandler(onSubmit: (field: (name: string) => string) => void): (event: SubmitEvent) => void {

@@ -2,7 +2,7 @@ import type { ClusterEvent } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { readEvents } from "../gateway/cluster";
 import { polled, useLive, type Live } from "../loading";
-import { StatusIcon } from "./sign";
+import { StatusIcon } from "./status-icon";
 import { timeOfDayText, dayText } from "./times";
 
 const EVENTS = polled(readEvents, { everyMs: 3000, needs: "gateway" });

@@ -2,9 +2,9 @@ import { keyLabel, numberText, sizeText, type Usage, type UsageEntry } from "@qu
 import type { VNode } from "preact";
 import { readUsage } from "../gateway/cluster";
 import { polled, useLive } from "../loading";
-import { replaceRoute, useRoute } from "../place";
+import { replaceRoute, useRoute } from "../router";
 import { keyRange } from "../values/key-ranges";
-import { linkTo, expandedDirectories, pageStarts, routeToKey, toggleItem, type ViewRoute } from "../values/place-text";
+import { linkTo, expandedDirectories, pageStarts, routeToKey, toggleItem, type ViewRoute } from "../values/view-route";
 import { Pager } from "./controls";
 import { Loaded } from "./loaded";
 

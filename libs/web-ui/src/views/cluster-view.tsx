@@ -19,9 +19,9 @@ import { Advice } from "../parts/command";
 import { Events, useEvents } from "../parts/events";
 import { Card, Table } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
-import { StatusIcon } from "../parts/sign";
+import { StatusIcon } from "../parts/status-icon";
 import { Time, uptimeText } from "../parts/times";
-import { linkTo } from "../values/place-text";
+import { linkTo } from "../values/view-route";
 
 const MEMBER_COLUMNS = [
   "Member",

@@ -4,9 +4,9 @@ import { Field, submitHandler } from "../parts/controls";
 import { KeyDetails } from "../parts/key-details";
 import { KeyTree } from "../parts/key-tree";
 import { Card } from "../parts/layout";
-import { goTo, useRoute } from "../place";
+import { goTo, useRoute } from "../router";
 import { keyRange, prefixRange } from "../values/key-ranges";
-import { linkTo, routeToKey } from "../values/place-text";
+import { linkTo, routeToKey } from "../values/view-route";
 
 export function KeysView({ isEditing }: { readonly isEditing: boolean }): VNode {
   const route = useRoute();

@@ -20,11 +20,11 @@ import { Loaded } from "../parts/loaded";
 import { useRevisionTimes } from "../parts/revision-times";
 import { WrittenAt } from "../parts/times";
 import { Differences } from "../parts/value";
-import { replaceRoute, goTo, useRoute } from "../place";
+import { replaceRoute, goTo, useRoute } from "../router";
 import { quoteKeyForShell } from "../values/commands";
 import { comparisonLines } from "../values/comparison-lines";
 import { prefixRange } from "../values/key-ranges";
-import { choiceOrFirst, linkTo } from "../values/place-text";
+import { choiceOrFirst, linkTo } from "../values/view-route";
 
 const PERIODS_MS = { "10m": 600_000, "1h": 3_600_000, "24h": 86_400_000, all: Infinity };
 const PERIODS = Object.keys(PERIODS_MS) as (keyof typeof PERIODS_MS)[];

@@ -14,8 +14,8 @@ import { Charts } from "../parts/charts";
 import { Choice, Toggle } from "../parts/controls";
 import { useEvents } from "../parts/events";
 import { Card, Table } from "../parts/layout";
-import { replaceRoute, useRoute } from "../place";
-import { choiceOrFirst } from "../values/place-text";
+import { replaceRoute, useRoute } from "../router";
+import { choiceOrFirst } from "../values/view-route";
 
 const RANKING_ROWS = 8;
 

@@ -10,8 +10,8 @@ import { Card, Table } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
 import { useRevisionTimes } from "../parts/revision-times";
 import { WrittenAt } from "../parts/times";
-import { goTo, useRoute } from "../place";
-import { linkTo } from "../values/place-text";
+import { goTo, useRoute } from "../router";
+import { linkTo } from "../values/view-route";
 import { previewOf } from "../values/readable-value";
 
 const POLL_MS = 3000;

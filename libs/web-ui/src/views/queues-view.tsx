@@ -18,9 +18,9 @@ import { JobDetails } from "../parts/job-details";
 import { Card, Table } from "../parts/layout";
 import { Loaded, WriteButton, WriteFailure } from "../parts/loaded";
 import { Time } from "../parts/times";
-import { goTo, useRoute } from "../place";
+import { goTo, useRoute } from "../router";
 import { prefixRange } from "../values/key-ranges";
-import { choiceOrFirst, linkTo, pageStarts } from "../values/place-text";
+import { choiceOrFirst, linkTo, pageStarts } from "../values/view-route";
 import { previewOf } from "../values/readable-value";
 import { useWrite } from "../writing";
 

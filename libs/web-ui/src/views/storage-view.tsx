@@ -26,10 +26,10 @@ import { Choice } from "../parts/controls";
 import { useEvents } from "../parts/events";
 import { Card, Table } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
-import { replaceRoute, useRoute } from "../place";
+import { replaceRoute, useRoute } from "../router";
 import { backupLines } from "../values/backup-lines";
 import { prefixRange } from "../values/key-ranges";
-import { choiceOrFirst, linkTo } from "../values/place-text";
+import { choiceOrFirst, linkTo } from "../values/view-route";
 
 /** The sizes of prefixes are polled rarely, because measuring them costs a member more than any other request of the web UI. */
 const PREFIXES_POLL_MS = 60_000;

@@ -5,8 +5,8 @@ import { Choice } from "../parts/controls";
 import { Events, useEvents } from "../parts/events";
 import { Card } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
-import { replaceRoute, goTo, useRoute } from "../place";
-import { choiceOrFirst } from "../values/place-text";
+import { replaceRoute, goTo, useRoute } from "../router";
+import { choiceOrFirst } from "../values/view-route";
 
 const EVENTS_PER_PAGE = 100;
 

@@ -7,9 +7,9 @@ import { FromRevision, ChangeListNotices } from "../parts/change-list";
 import { Field, submitHandler } from "../parts/controls";
 import { Card, Table } from "../parts/layout";
 import { Loaded } from "../parts/loaded";
-import { goTo, useRoute } from "../place";
+import { goTo, useRoute } from "../router";
 import { prefixRange } from "../values/key-ranges";
-import { linkTo } from "../values/place-text";
+import { linkTo } from "../values/view-route";
 import { previewOf } from "../values/readable-value";
 
 export function WatchView(): VNode {

@@ -2,7 +2,7 @@ import { assertNever, ByteArena, EMPTY_BYTES } from "@quorate/base";
 import type { Caller } from "@quorate/auth";
 import { decodeAlarmQuery, decodeAlarmRequest, DecodeError, decodeMessage, quorate } from "@quorate/protocol";
 import type { Command, ReadCommand } from "@quorate/state-machine";
-import { decodeApplyReport } from "./integrity-note";
+import { decodeApplyReport } from "./integrity-message";
 import { callerFromWire, decodeAuthCommand, decodeLeaseAccess, encodeCaller } from "../etcd-api/auth";
 import {
   decodeCompactRequest,

@@ -3,7 +3,7 @@ import type { Ancestor, Lineage, Origin } from "@quorate/lineage";
 import { toSafeCounter, decodeMessage, quorate, revisionOf, unsignedId, wireId } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { optionalMemberId, termFromWire } from "../raft-numbers";
-import type { StoreCapacity } from "./room";
+import type { StoreCapacity } from "./store-capacity";
 import { memberFromWire, memberToWire, type NodeMember } from "./node-status";
 
 const wire = quorate.internal.v1;

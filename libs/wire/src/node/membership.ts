@@ -13,7 +13,7 @@ import type { MemberId, Term } from "@quorate/raft";
 import type { ClusterMember, MembershipChange, MembershipRequest } from "@quorate/state-machine";
 import { memberFromWire, memberToWire, type NodeMember } from "./node-status";
 import { optionalMemberId, termFromWire } from "../raft-numbers";
-import type { SiteChangeRequest } from "./site-order";
+import type { SiteChangeRequest } from "./site-change";
 
 const wire = quorate.internal.v1;
 type WireEntry = quorate.internal.v1.MembershipEntry.$Properties;

@@ -14,7 +14,7 @@ import {
 } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { CommandCost } from "@quorate/state-machine";
-import { responsePartRequestFromWire, responsePartRequestToWire, type ResponsePartRequest } from "./answer-parts";
+import { responsePartRequestFromWire, responsePartRequestToWire, type ResponsePartRequest } from "./response-parts";
 import { callerFromWire, callerToWire } from "../etcd-api/auth";
 import { encodeCommandBatch, type RawCommand, type RawRead } from "../log/commands";
 import { decodeLeaseKeepAliveRequest, decodeLeaseTimeToLiveRequest } from "../etcd-api/etcd-requests";

@@ -22,7 +22,7 @@ import type {
   MemberId,
   Message,
 } from "@quorate/raft";
-import { decodeIntegrityMessage, encodeIntegrityMessage, type IntegrityMessage } from "../log/integrity-note";
+import { decodeIntegrityMessage, encodeIntegrityMessage, type IntegrityMessage } from "../log/integrity-message";
 import { termFromWire } from "../raft-numbers";
 
 type Wire = quorate.raft.v1.PeerMessage.$Properties;

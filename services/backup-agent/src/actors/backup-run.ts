@@ -17,7 +17,7 @@ import type { Logger, TraceContext, Tracer } from "@quorate/telemetry";
 import { summarizeBackup, type BackupNotice } from "../agent-status";
 import { SourceError, type ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
-import type { MemberStateReader } from "../source/member-reading";
+import type { MemberStateReader } from "../source/member-state-reader";
 import { BackupAbortedError, type BackupWriteOptions, type BackupWriter, type RunControl } from "./backup-writer";
 import { checkEncryption, type EncryptionChoice } from "./encryption-rule";
 import type { HistoryTracker } from "./history-tracker";

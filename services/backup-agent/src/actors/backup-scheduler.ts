@@ -16,12 +16,12 @@ import type { BackupHealth, BackupHealthDependencies } from "./backup-health";
 import { toBackupNotice, type BackupRun } from "./backup-run";
 import type { ContinuousBackup } from "./continuous-backup";
 import type { DueRun, DueRuns } from "./due-runs";
-import type { BackupRetention } from "./old-backups";
+import type { BackupRetention } from "./backup-retention";
 import type { MadeBackup } from "../backup-events";
-import type { SegmentMerger } from "./piece-merger";
-import type { RevisionTimestamps } from "./revision-marks";
+import type { SegmentMerger } from "./segment-merger";
+import type { RevisionTimestamps } from "./revision-timestamps";
 import type { TargetGuard } from "./target-guard";
-import type { TargetMonitor } from "./target-watch";
+import type { TargetMonitor } from "./target-monitor";
 import type { Verification } from "./verification";
 
 export interface BackupSchedulerOptions {

@@ -11,7 +11,7 @@ import {
 import { isLearnerRole } from "@quorate/quorum";
 import { QUORATE_VERSION, type Logger, type TraceContext, type Tracer } from "@quorate/telemetry";
 import { SourceError, type ClusterView, type MemberHash } from "../source/backup-source";
-import type { MemberStateReader } from "../source/member-reading";
+import type { MemberStateReader } from "../source/member-state-reader";
 import type { MemberSource } from "../source/member-source";
 import type { WallClock } from "../wall-clock";
 import { inSpan } from "./in-span";

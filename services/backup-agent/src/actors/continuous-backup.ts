@@ -8,11 +8,11 @@ import { messageOf, type Clock } from "@quorate/base";
 import type { Logger, Span, Tracer } from "@quorate/telemetry";
 import type { AgentMetrics } from "../agent-metrics";
 import { DivergedError, type ClusterView } from "../source/backup-source";
-import type { MemberStateReader } from "../source/member-reading";
+import type { MemberStateReader } from "../source/member-state-reader";
 import type { MemberSource } from "../source/member-source";
 import { FAILURE_GRACE_MS, FAILURE_REPORT_INTERVAL_MS, type BackupHealth } from "./backup-health";
 import type { BackupWriter } from "./backup-writer";
-import type { RevisionTimestamps } from "./revision-marks";
+import type { RevisionTimestamps } from "./revision-timestamps";
 import { whyStreamBreaks, chainToStreamEnd, hasOutgrownBase, type StreamEnd } from "./stream-rules";
 import type { TargetGuard } from "./target-guard";
 

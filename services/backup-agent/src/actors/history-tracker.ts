@@ -18,7 +18,7 @@ import { isSameCluster } from "@quorate/lineage";
 import type { Logger } from "@quorate/telemetry";
 import type { ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
-import type { RevisionTimestamps } from "./revision-marks";
+import type { RevisionTimestamps } from "./revision-timestamps";
 import { hasLostWrites } from "./stream-rules";
 import type { TargetGuard } from "./target-guard";
 

@@ -5,7 +5,7 @@ import { hexId, maxOf } from "@quorate/base";
 import type { EventRecord, TimelineQuery } from "@quorate/inspection";
 import { encodeNodeQuery } from "@quorate/wire";
 import type { MemberId } from "@quorate/raft";
-import { MemberStateReader } from "./member-reading";
+import { MemberStateReader } from "./member-state-reader";
 import {
   type ClusterView,
   type PreviousBackupEnd,

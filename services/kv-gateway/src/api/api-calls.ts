@@ -11,7 +11,7 @@ import {
   fail,
 } from "../call/api-method";
 import type { FailureCode } from "../call/request-failure";
-import type { LargeResponseDelivery } from "./large-answer-delivery";
+import type { LargeResponseDelivery } from "./large-response-delivery";
 
 export interface ApiCallsOptions {
   /** The longest time that a call may take, in milliseconds, even if its caller would wait longer. */

@@ -5,7 +5,7 @@ import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH, quorate } from "@quorate
 import { encodeAuthCommand, permissionFromWire, keyRangeFromWire, permissionToWire } from "@quorate/wire";
 import type { AuthSnapshot, AuthView } from "../middleware/auth/auth-view";
 import { healthToken } from "../middleware/auth/health-token";
-import { PASSWORD_BYTES_MAX, type PasswordHasher, dummyHashFor } from "../middleware/auth/passwords";
+import { PASSWORD_BYTES_MAX, type PasswordHasher, dummyHashFor } from "../middleware/auth/password-hasher";
 import type { LimitListener } from "../middleware/limits/limit-counters";
 import type { LoginAttempts } from "../middleware/limits/login-attempts";
 import { type ApiMethod, type CallContext, type ResponseCallback, fail } from "../call/api-method";

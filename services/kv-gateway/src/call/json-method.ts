@@ -8,7 +8,7 @@ import {
 } from "@quorate/protocol";
 import type { ApiMethod } from "./api-method";
 import type { CallOutcome } from "./routed-call";
-import { ChunkedJson } from "./json-text";
+import { ChunkedJson } from "./chunked-json";
 import { definiteFailure, type RequestFailure } from "./request-failure";
 
 /** The largest response, in encoded bytes, that is converted to JSON in one turn of the event loop. It takes a few milliseconds. */

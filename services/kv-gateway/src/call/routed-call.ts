@@ -6,8 +6,8 @@ import type { Headers } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
 import { EMPTY_BYTES, type Instant, type JoinedBytes } from "@quorate/base";
 import type { AnswerStream } from "@quorate/transport";
-import type { PartFetcher } from "./answer-parts";
-import type { ChunkedJson } from "./json-text";
+import type { PartFetcher } from "./part-fetcher";
+import type { ChunkedJson } from "./chunked-json";
 import type { RequestFailure } from "./request-failure";
 
 /** The type of request in the bytes of a call. */

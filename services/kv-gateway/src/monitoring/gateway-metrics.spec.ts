@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import { MetricRegistry } from "@quorate/telemetry";
-import { memberId } from "../../testing/bench";
+import { memberId } from "../../testing/routing-harness";
 import { testGateway } from "../../testing/test-gateway";
 import { GatewayMetrics } from "./gateway-metrics";
 

@@ -2,7 +2,7 @@ import { registerProcessMetrics } from "@quorate/http-server";
 import { countWatchers } from "@quorate/inspection";
 import { QUORATE_VERSION, registerMemberMetrics, type MetricRegistry, type Sample } from "@quorate/telemetry";
 import type { StatusReportWithAge, NodeStatus, StatusWithMetrics, StatusWithReports } from "@quorate/wire";
-import { countNatsWatchers } from "../api/inspection/note-contents";
+import { countNatsWatchers } from "../api/inspection/status-reports";
 import type { MemberId } from "../routing/leader-view";
 import type { Gateway } from "../gateway";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION } from "../version";

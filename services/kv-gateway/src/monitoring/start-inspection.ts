@@ -14,7 +14,7 @@ import {
   registerQuotaMetrics,
 } from "./inspection-metrics";
 import type { GatewayProcessOptions } from "../options";
-import { parseHomeMemberId } from "../routing/home-search";
+import { parseHomeMemberId } from "../routing/home-member-resolver";
 import { Certificates, type CertificateFiles } from "./certificates";
 import { GatewayReporter, type GatewayReporterOptions } from "./gateway-reporter";
 import type { QueueGroupClients } from "./queue-group-clients";

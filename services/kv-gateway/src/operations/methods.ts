@@ -1,7 +1,7 @@
 import { rpcSchemaOf, type Permission, OPERATIONS, operationNames } from "@quorate/protocol";
 import type { RequestAudit } from "../middleware/audit/request-audit";
 import { guardedMethod, guardedStream } from "../middleware/auth/guards";
-import type { Authenticator } from "../middleware/auth/login";
+import type { Authenticator } from "../middleware/auth/authenticator";
 import { withFirstChecks, streamWithFirstChecks } from "../middleware/limits/first-checks";
 import { withinMemory } from "../middleware/limits/open-streams";
 import type { CallMeters } from "../middleware/metrics/call-meters";

@@ -3,7 +3,7 @@ import { BATCH_COST } from "@quorate/fair";
 import type { MemoryPressure } from "@quorate/memory";
 import type { CallKind, RoutedCall } from "../call/routed-call";
 import { CallCosts } from "./call-costs";
-import { FairCallQueue } from "./call-turns";
+import { FairCallQueue } from "./fair-call-queue";
 
 export interface CallQueueOptions {
   /** Calls that may wait. Beyond this number, the client with the largest share of the queue gets "too many requests". */

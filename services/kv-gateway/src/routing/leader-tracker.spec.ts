@@ -1,5 +1,5 @@
 import { encodeLeaderNotice, leaderLostAfterMs, type LeaderNotice } from "@quorate/wire";
-import { RoutingHarness, memberId } from "../../testing/bench";
+import { RoutingHarness, memberId } from "../../testing/routing-harness";
 import type { ScriptedNode } from "../../testing/scripted-node";
 import { LeaderTracker } from "./leader-tracker";
 

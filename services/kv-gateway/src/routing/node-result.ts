@@ -1,7 +1,7 @@
 import { tryDecode } from "@quorate/protocol";
 import { decodeNodeResponse, mayHaveTakenEffect, type NodeResponse, type Result } from "@quorate/wire";
 import { definiteFailure } from "../call/request-failure";
-import { PartFetcher, type PartFetcherOptions } from "../call/answer-parts";
+import { PartFetcher, type PartFetcherOptions } from "../call/part-fetcher";
 import type { RoutedCall } from "../call/routed-call";
 import type { BatchDependencies } from "./batch-sender";
 

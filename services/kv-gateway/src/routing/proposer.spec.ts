@@ -2,7 +2,7 @@ import { decodeUtf8 } from "@quorate/base";
 import { etcdserverpb } from "@quorate/protocol";
 import { NewestRevision } from "./newest-revision";
 import { batchCostHeaders } from "@quorate/wire";
-import { RoutingHarness, memberId } from "../../testing/bench";
+import { RoutingHarness, memberId } from "../../testing/routing-harness";
 import { acceptAll, refuse, responseAt, type ScriptedNode } from "../../testing/scripted-node";
 import { definiteFailure } from "../call/request-failure";
 import { Proposer, type ProposerOptions } from "./proposer";

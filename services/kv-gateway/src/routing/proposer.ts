@@ -52,7 +52,7 @@ import { decodeBatchResults, settleFromResult } from "./node-result";
 import type { TimeoutCause } from "./timeout-cause";
 import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sender";
 import { markUnsafeToResend } from "./write-order";
-import { WriteFencing } from "./write-stamps";
+import { WriteFencing } from "./write-fencing";
 
 /** The message for a proposal that the leader refuses as "malformed". It also does so for a command that its cluster version lacks. */
 const UNREADABLE_PROPOSAL =

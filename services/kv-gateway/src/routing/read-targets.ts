@@ -3,7 +3,7 @@ import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
 import type { MemberDirectory } from "./member-directory";
 import type { TargetSelector, MemberFailure } from "./reader";
-import type { UnresponsiveMembers } from "./silent-members";
+import type { UnresponsiveMembers } from "./unresponsive-members";
 
 /**
  * Which members get reads:

@@ -1,7 +1,7 @@
 import { NodeQueries } from "./node-queries";
-import { UnresponsiveMembers } from "./silent-members";
+import { UnresponsiveMembers } from "./unresponsive-members";
 import { NewestRevision } from "./newest-revision";
-import { RoutingHarness, memberId } from "../../testing/bench";
+import { RoutingHarness, memberId } from "../../testing/routing-harness";
 import { refuse, responseAt, ScriptedNode } from "../../testing/scripted-node";
 import { ReadTargets, type ReadTargetsOptions } from "./read-targets";
 import { LINEARIZABLE_READ, Reader, SERIALIZABLE_READ, type ReaderOptions } from "./reader";

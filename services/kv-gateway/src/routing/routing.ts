@@ -22,7 +22,7 @@ import {
   type NodeRequestType,
   type ReaderOptions,
 } from "./reader";
-import { UnresponsiveMembers } from "./silent-members";
+import { UnresponsiveMembers } from "./unresponsive-members";
 import { TimeoutCause } from "./timeout-cause";
 import type { CallQueueOptions, QueueLimit } from "./call-queue";
 

@@ -1,6 +1,6 @@
 import { parentPort } from "node:worker_threads";
 import { compareSync, hashSync } from "bcryptjs";
-import type { PasswordTask } from "../middleware/auth/passwords";
+import type { PasswordTask } from "../middleware/auth/password-hasher";
 
 // A worker thread that hashes and compares passwords. bcrypt is slow on purpose, and would delay other requests on the main thread.
 

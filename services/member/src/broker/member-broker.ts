@@ -22,18 +22,18 @@ import {
   NatsProxy,
 } from "@quorate/broker";
 import { replaceFileAsync } from "@quorate/files";
-import { StoredMemberError } from "@quorate/member-folder";
+import { StoredMemberError } from "@quorate/member-directory";
 import { parseClusterName } from "@quorate/protocol";
 import { openFilesMax, type Logger } from "@quorate/telemetry";
 import type { DirectLinkProvider } from "@quorate/transport";
-import { writeBrokerConfig } from "../folder/broker-files";
+import { writeBrokerConfig } from "../data-directory/broker-files";
 import { formatServerName, type ServerNameFields } from "../joining/broker-names";
-import { advertisedPeerUrls } from "../options/founder-check";
+import { advertisedPeerUrls } from "../options/initial-member-check";
 import type { MemberOptions } from "../options/member-options";
 import { applicationUrls, natsWeaknesses } from "../options/nats-access";
 import { locksPeerUrlsWhileAlone } from "../options/peer-access";
 import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
-import { ApplicationSecretsWatcher } from "./application-watch";
+import { ApplicationSecretsWatcher } from "./application-secrets-watcher";
 import { supportsRoutePools } from "./broker-version";
 
 /** The broker of a member, with its connections to the other members' brokers. */

@@ -3,7 +3,7 @@ import { BackOff, setAlignedInterval, hexId, type Clock, type Timer } from "@quo
 import { parseListenUrl, socketPathOf } from "@quorate/options";
 import type { MemberId } from "@quorate/raft";
 import type { NodeMember } from "@quorate/wire";
-import { isUsableUrl } from "./peer-keeper";
+import { isUsableUrl } from "./peer-tracker";
 
 export interface RediallerDependencies {
   readonly members: () => readonly Pick<NodeMember, "id" | "peerUrls">[];

@@ -11,12 +11,12 @@ import {
   PEER_CLIENT_FLAGS,
   PEER_FLAGS,
 } from "@quorate/broker";
-import { configuredDataDir, parseInitialCluster } from "@quorate/member-folder";
+import { configuredDataDir, parseInitialCluster } from "@quorate/member-directory";
 import { applicationUrls } from "../options/nats-access";
-import { advertisedPeerUrls } from "../options/founder-check";
+import { advertisedPeerUrls } from "../options/initial-member-check";
 import type { MemberOptions } from "../options/member-options";
 import type { PlannedPeers } from "./peers";
-import type { MemberDirectoryOptions } from "../takeover/folder-facts";
+import type { MemberDirectoryOptions } from "../takeover/classify-data-directory";
 import { memberSettingsOf } from "../settings/service-options";
 
 /** An address that a process will listen on. */

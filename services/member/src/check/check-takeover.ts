@@ -1,5 +1,5 @@
 import { messageOf } from "@quorate/base";
-import { configuredDataDir } from "@quorate/member-folder";
+import { configuredDataDir } from "@quorate/member-directory";
 import { failure, inspectFileSystem, formatMebibytes, ok, warning, type Finding } from "@quorate/options";
 import { parseStoreOptions } from "@quorate/raft-node";
 import { checkAddresses } from "./addresses";
@@ -8,7 +8,7 @@ import { checkPeerFiles } from "./peers";
 import { checkCertificates, checkPrograms, withoutDuplicates } from "./run-checks";
 import { checkWritable } from "./data-directory";
 import type { MemberOptions } from "../options/member-options";
-import type { EtcdDirectory } from "../takeover/etcd-folder";
+import type { EtcdDirectory } from "../takeover/etcd-directory";
 import type { EtcdStore } from "../takeover/etcd-store";
 import { takeoverRefusals } from "../takeover/left-by-etcd";
 import { directoryToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } from "../takeover/prepare";

@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { writeFence, writeMember } from "@quorate/member-folder";
+import { writeFence, writeMember } from "@quorate/member-directory";
 import type { PlannedData } from "./check-plan";
 import { checkDataDirectory } from "./data-directory";
 

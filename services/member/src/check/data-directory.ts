@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync, readdirSync, statSync } from "node:f
 import { join } from "node:path";
 import { messageOf, hasErrorCode } from "@quorate/base";
 import { DIRECTORY_CHANGE_TEXTS } from "@quorate/lifecycle";
-import { explainFence, readFence, readMember, readAnchor } from "@quorate/member-folder";
+import { explainFence, readFence, readMember, readAnchor } from "@quorate/member-directory";
 import {
   failure,
   fileSystemAdvice,
@@ -15,7 +15,7 @@ import {
   warning,
   type Finding,
 } from "@quorate/options";
-import { describeDirectoryProblem, classifyDataDirectory, type MemberDirectoryOptions } from "../takeover/folder-facts";
+import { describeDirectoryProblem, classifyDataDirectory, type MemberDirectoryOptions } from "../takeover/classify-data-directory";
 import type { PlannedData } from "./check-plan";
 
 const SUBJECT = "data directory";

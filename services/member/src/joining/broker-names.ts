@@ -2,7 +2,7 @@ import { unescape } from "node:querystring";
 import { hexId, parseHexId } from "@quorate/base";
 import { parseSideState, SIDE_STATE_NAMES, type BrokerName, type SideReport } from "@quorate/lifecycle";
 import type { Ancestor } from "@quorate/lineage";
-import { reusesClusterName } from "@quorate/member-folder";
+import { reusesClusterName } from "@quorate/member-directory";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 
 const BROKER_CLUSTER = /^([A-Za-z0-9_-]{1,64})(?:~[0-9a-f]{1,16})?$/;

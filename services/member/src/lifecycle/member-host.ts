@@ -40,7 +40,7 @@ import {
   resolveMemberDirectory,
   readRecord,
   STAGED_DATA_DIRECTORY,
-} from "@quorate/member-folder";
+} from "@quorate/member-directory";
 import { parseClusterName } from "@quorate/protocol";
 import {
   NodeHost,
@@ -55,25 +55,25 @@ import { brokerAccess, connectWithRetry } from "@quorate/transport-nats";
 import { brokerUserOptions, Subjects } from "@quorate/wire";
 import { startMemberBroker, type MemberBroker } from "../broker/member-broker";
 import { NatsPorts } from "../broker/nats-port";
-import { isUsableUrl } from "../broker/peer-keeper";
+import { isUsableUrl } from "../broker/peer-tracker";
 import { checkOwnAddresses } from "../check/addresses";
-import { brokerCredentialsPath } from "../folder/broker-files";
-import { replaceNodeDirectory } from "../folder/replace-node-directory";
+import { brokerCredentialsPath } from "../data-directory/broker-files";
+import { replaceNodeDirectory } from "../data-directory/replace-node-directory";
 import { parseBrokerName, parseSideReport, encodeSideReport, cloneNameOf } from "../joining/broker-names";
-import { MemberListClient } from "../joining/cluster-view";
-import { OtherClusterNameError, ClusterNameNegotiation } from "../joining/shared-name";
+import { MemberListClient } from "../joining/member-list-client";
+import { OtherClusterNameError, ClusterNameNegotiation } from "../joining/cluster-name-negotiation";
 import type { MemberOptions, ParsedMemberOptions } from "../options/member-options";
-import { finishRestoreIntent, hasRestoreIntent, hasRestoreIntentAsync } from "../recovery/recovery-order";
+import { finishRestoreIntent, hasRestoreIntent, hasRestoreIntentAsync } from "../recovery/recovery-intent";
 import { encodeRetiredCopy, RETIRED_COPY } from "../recovery/retired-copy";
 import { memberSettingsOf, nodeOptionsOf, type MemberSettings } from "../settings/service-options";
 import { StartProbes } from "../status/start-probes";
-import type { EtcdDirectory } from "../takeover/etcd-folder";
+import type { EtcdDirectory } from "../takeover/etcd-directory";
 import { readEtcdDirectory } from "../takeover/left-by-etcd";
-import { settleDirectory, tryMarkTakeover } from "../takeover/settle-folder";
+import { settleDirectory, tryMarkTakeover } from "../takeover/settle-directory";
 import { Takeover } from "../takeover/takeover";
 import { readTakeover } from "../takeover/takeover-record";
 import { memberFlagsOf } from "./member-flags";
-import { ServerInfoProber } from "./peer-greetings";
+import { ServerInfoProber } from "./server-info-prober";
 
 export interface MemberHostDependencies {
   readonly logger: Logger;

@@ -17,13 +17,13 @@ import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gatew
 import type { RequestedRole } from "@quorate/lifecycle";
 import { checkNodeSettings, checkStartSettings, requestedRoleOf } from "@quorate/raft-node";
 import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
-import { hasData, storedCluster, etcdDefaultDirectory } from "@quorate/member-folder";
+import { hasData, storedCluster, etcdDefaultDirectory } from "@quorate/member-directory";
 import { withoutClientVariables } from "./client-variables";
 import { readConfigFile } from "./config-file";
 import { discoverInitialCluster } from "./dns-discovery";
 import { etcdFlag } from "./etcd-flag-table";
 import { flagsOfArguments, flagsOfEnvironment, parseEtcdFlags, type GivenFlag } from "./etcd-flags";
-import { checkInitialMembers, initialPeerUrls } from "./founder-check";
+import { checkInitialMembers, initialPeerUrls } from "./initial-member-check";
 import { unmetSettings, type IgnoredSetting } from "./ignored-settings";
 import { checkPeerAccess } from "./peer-access";
 import { checkPeerTls } from "./option-checks";

@@ -1,5 +1,5 @@
 import { encryptsPlainUrls, usesGeneratedCertificates, type PeerOptions } from "@quorate/broker";
-import { parseInitialCluster } from "@quorate/member-folder";
+import { parseInitialCluster } from "@quorate/member-directory";
 import { listSetFlags, isEncryptedUrl } from "@quorate/options";
 
 interface PeerTlsOptions extends PeerOptions {

@@ -1,6 +1,6 @@
 import { invariant, decodeUtf8, utf8 } from "@quorate/base";
 import { ACTIVE_RECORD, type SurveyedCopy, type OwnData, type MemberRecord } from "@quorate/lifecycle";
-import { FLAT_RETIREMENT, LINEAGE, retirementOf } from "@quorate/member-folder";
+import { FLAT_RETIREMENT, LINEAGE, retirementOf } from "@quorate/member-directory";
 import { jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
 

@@ -17,16 +17,16 @@ import type { DirectHosts } from "@quorate/service";
 import { FANOUT_SETTINGS, type FanoutProcessOptions } from "@quorate/watch-fanout";
 import { encryptsPlainUrls } from "@quorate/broker";
 import { hasSelfSignedFiles } from "@quorate/tls";
-import { brokerCredentialsPath } from "../folder/broker-files";
+import { brokerCredentialsPath } from "../data-directory/broker-files";
 import {
   memberDirectory,
   configuredDataDir,
   withInitialMemberIds,
   parseInitialCluster,
   type InitialMemberIdentity,
-} from "@quorate/member-folder";
+} from "@quorate/member-directory";
 import { parseClusterName } from "@quorate/protocol";
-import { advertisedPeerUrls } from "../options/founder-check";
+import { advertisedPeerUrls } from "../options/initial-member-check";
 import type { MemberOptions } from "../options/member-options";
 
 /** Settings of a member that follow from its options. */

@@ -14,8 +14,8 @@ import type {
 } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 import { generateTokenKey } from "@quorate/tokens";
-import { tryLock } from "../folder/file-lock";
-import type { EtcdDirectory } from "./etcd-folder";
+import { tryLock } from "../data-directory/file-lock";
+import type { EtcdDirectory } from "./etcd-directory";
 import type { EtcdMember } from "./etcd-members";
 import type { Handover, SourceState } from "./handover";
 import type { CopyProgress, AfterStep } from "./history-copy";
@@ -30,7 +30,7 @@ import {
   whyUnusable,
   writePrepared,
 } from "./prepared-record";
-import { needsRevisionBump } from "./restored-folder";
+import { needsRevisionBump } from "./restored-directory";
 
 /**
  * The cluster version of a converted state, until the first leader raises it. All members of a takeover must begin with the same one, and

@@ -4,7 +4,7 @@ import { json } from "node:stream/consumers";
 import { hexId } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import type { MemberOptions } from "../options/member-options";
-import type { EtcdDirectory } from "./etcd-folder";
+import type { EtcdDirectory } from "./etcd-directory";
 import type { EtcdHash } from "./verify-copy";
 
 const HASH_TIMEOUT_MS = 120_000;

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { becomeUser, ownerOf } from "../folder/owner";
+import { becomeUser, ownerOf } from "../data-directory/owner";
 import type { MemberOptions } from "../options/member-options";
 import { directoryToTakeOver } from "./prepare";
 

@@ -1,11 +1,11 @@
 import { join } from "node:path";
 import { asError } from "@quorate/base";
-import { StoredMemberError } from "@quorate/member-folder";
+import { StoredMemberError } from "@quorate/member-directory";
 import { StorageLockedError } from "@quorate/storage";
-import { lockHolder } from "../folder/lock-holder";
-import { etcdPaths, EtcdDirectory } from "./etcd-folder";
+import { lockHolder } from "../data-directory/lock-holder";
+import { etcdPaths, EtcdDirectory } from "./etcd-directory";
 import { preparedBookmark } from "./prepared-record";
-import { isUnusedRestore } from "./restored-folder";
+import { isUnusedRestore } from "./restored-directory";
 import { stalenessAt } from "./stale-database";
 
 const START_ETCD = "Nothing was changed. Start etcd again";

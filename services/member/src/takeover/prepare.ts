@@ -12,13 +12,13 @@ import {
   TAKEOVER_SUBDIRECTORY,
   isEtcdDirectory,
   memberDirectory,
-} from "@quorate/member-folder";
+} from "@quorate/member-directory";
 import { inspectFileSystem, formatMebibytes } from "@quorate/options";
 import { StorageCorruptionError, StorageOpenError } from "@quorate/storage";
-import { tryLock } from "../folder/file-lock";
-import { lockHolder } from "../folder/lock-holder";
+import { tryLock } from "../data-directory/file-lock";
+import { lockHolder } from "../data-directory/lock-holder";
 import type { MemberOptions } from "../options/member-options";
-import { EtcdDirectory, etcdPaths } from "./etcd-folder";
+import { EtcdDirectory, etcdPaths } from "./etcd-directory";
 import { requestEtcdHash } from "./etcd-hash";
 import {
   STEP_BYTES,

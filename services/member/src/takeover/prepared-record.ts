@@ -6,8 +6,8 @@ import type { LogBookmark } from "@quorate/etcd-data";
 import { FORMATS } from "@quorate/raft-node";
 import { StorageCorruptionError, readJsonFile, StorageFormatError, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
-import { TAKEOVER_SUBDIRECTORY } from "@quorate/member-folder";
-import type { EtcdDirectory } from "./etcd-folder";
+import { TAKEOVER_SUBDIRECTORY } from "@quorate/member-directory";
+import type { EtcdDirectory } from "./etcd-directory";
 import { OTHER_HISTORY_REASON, compareHistory, type CopyProgress } from "./history-copy";
 
 /** What `prepared.json` says about the copy in `state/` beside it. */

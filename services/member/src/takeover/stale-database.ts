@@ -2,8 +2,8 @@
 import { closeSync, fstatSync, fsyncSync, futimesSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseReader, InputFile, createStaleMarker, detectStaleness, type Staleness } from "@quorate/etcd-data";
-import { hasTakenOver, isEtcdDirectory } from "@quorate/member-folder";
-import { etcdPaths } from "./etcd-folder";
+import { hasTakenOver, isEtcdDirectory } from "@quorate/member-directory";
+import { etcdPaths } from "./etcd-directory";
 
 /** Marks the database that etcd has left in a directory that was taken over. See `stale-mark.ts`. @throws The file can't be read or written. */
 export function markStaleDatabase(directory: string): void {

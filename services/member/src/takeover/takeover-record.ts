@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { EtcdEntryId } from "@quorate/etcd-data";
 import { readJsonFile, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
-import { StoredMemberError, TAKEOVER_FILE } from "@quorate/member-folder";
+import { StoredMemberError, TAKEOVER_FILE } from "@quorate/member-directory";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
 import { ACCEPTOR } from "./ballot-text";
 

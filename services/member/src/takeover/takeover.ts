@@ -1,12 +1,12 @@
 import { hexId, messageOf, pause, type Clock } from "@quorate/base";
 import { remedyText, reportForAwaitedVoter } from "@quorate/lifecycle";
-import { ensureDirectoryId, readRecord, StoredMemberError } from "@quorate/member-folder";
+import { ensureDirectoryId, readRecord, StoredMemberError } from "@quorate/member-directory";
 import { continueCluster } from "@quorate/raft-node";
 import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import type { MemberListClient } from "../joining/cluster-view";
-import { OtherClusterNameError } from "../joining/shared-name";
+import type { MemberListClient } from "../joining/member-list-client";
+import { OtherClusterNameError } from "../joining/cluster-name-negotiation";
 import {
   handleBallotRequest,
   areFromDifferentSnapshots,
@@ -17,10 +17,10 @@ import {
   type TakeoverReport,
 } from "./ballot";
 import { Conversion, type ConvertedState } from "./convert";
-import type { EtcdDirectory } from "./etcd-folder";
+import type { EtcdDirectory } from "./etcd-directory";
 import { displayName } from "./etcd-members";
 import { HandoverService, type HandoverDependencies, type ServedSourceState } from "./handover";
-import { isUnusedRestore } from "./restored-folder";
+import { isUnusedRestore } from "./restored-directory";
 import { TakeoverPeers, type PeerResponse } from "./takeover-peers";
 import { beginTakeover, readTakeover, writeTakeover, type TakeoverRecord } from "./takeover-record";
 

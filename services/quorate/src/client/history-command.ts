@@ -1,7 +1,7 @@
 import type { KeyHistory } from "@quorate/client";
 import type { Command } from "commander";
 import { usageError } from "../terminal/command-error";
-import { argToBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/arg-bytes";
 import { type OutputFlags, clusterCommand } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { differenceOptions, differencesJson, type DifferenceFlags } from "../output/differences";

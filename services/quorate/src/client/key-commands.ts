@@ -1,6 +1,6 @@
 import { Option, type Command } from "commander";
 import { usageError } from "../terminal/command-error";
-import { argToBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/arg-bytes";
 import {
   clusterCommand,
   consistencyOption,

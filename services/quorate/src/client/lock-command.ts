@@ -3,7 +3,7 @@ import { messageOf } from "@quorate/base";
 import { exactly, type HeldLock, type QuorateClient, type RangeResult } from "@quorate/client";
 import type { Command } from "commander";
 import { CommandError, usageError } from "../terminal/command-error";
-import { argToBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/arg-bytes";
 import { clusterCommand, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import type { Dialect } from "./dialect";

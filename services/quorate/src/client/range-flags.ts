@@ -12,7 +12,7 @@ import {
 import { ToolExit, usageError } from "../terminal/command-error";
 import { shellQuote } from "../terminal/command-name";
 import { wholeNumber } from "../terminal/whole-number";
-import { bytesToArg } from "../terminal/word-bytes";
+import { bytesToArg } from "../terminal/arg-bytes";
 import type { Dialect } from "./dialect";
 
 export interface KeyFlags {

@@ -1,8 +1,8 @@
 import { FileTooLargeError, readSmallLines, readSmallStream } from "@quorate/files";
 import { usageError } from "../terminal/command-error";
-import { bytesToArg } from "../terminal/word-bytes";
+import { bytesToArg } from "../terminal/arg-bytes";
 import { transactionText } from "./txn-text";
-import { trimGoSpace } from "./txn-words";
+import { trimGoSpace } from "./txn-args";
 
 /** etcdctl's titles of the three blocks. */
 const TITLES = ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"];

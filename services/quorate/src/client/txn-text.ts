@@ -9,7 +9,7 @@ import {
 } from "@quorate/client";
 import { CommandError, ToolExit, usageError } from "../terminal/command-error";
 import { goBoolean } from "@quorate/member";
-import { argToBytes, bytesToArg } from "../terminal/word-bytes";
+import { argToBytes, bytesToArg } from "../terminal/arg-bytes";
 import { parseLeaseId } from "../connection/cluster-command";
 import type { Dialect } from "./dialect";
 import type { KeepsLease } from "./kept-leases";
@@ -23,7 +23,7 @@ import {
   type DeleteFlags,
   type GetFlags,
 } from "./range-flags";
-import { trimGoSpace, unquote, splitLine } from "./txn-words";
+import { trimGoSpace, unquote, splitLine } from "./txn-args";
 import { wholeNumber } from "../terminal/whole-number";
 
 export interface TransactionRules {

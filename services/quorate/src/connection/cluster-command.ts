@@ -1,7 +1,7 @@
 import { parseHexId } from "@quorate/base";
 import { Command, Option } from "commander";
 import { usageError } from "../terminal/command-error";
-import { argToBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/arg-bytes";
 import { endpointOptions } from "../endpoints/endpoint-flags";
 import type { ConnectionFlags } from "./cluster-address";
 

@@ -3,7 +3,7 @@ import { fetchBrokerInfo, type BrokerTlsSettings } from "@quorate/transport-nats
 import { CommandError, usageError } from "../terminal/command-error";
 import { commandName } from "../terminal/command-name";
 import { parseBrokerName, localNatsUrl, NATS_PORTS } from "@quorate/member";
-import { findRespondingClusters } from "./clusters-heard";
+import { findRespondingClusters } from "./responding-clusters";
 import type { ConnectionFlags } from "./cluster-address";
 import { CLUSTER_DEFAULT } from "./cluster-file";
 import { installedMember } from "./installation";

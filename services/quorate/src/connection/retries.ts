@@ -1,6 +1,6 @@
 import { pause } from "@quorate/base";
 import { QuorateError, QuotaError, type CallOptions, type QuorateClient } from "@quorate/client";
-import { homeStatus } from "./silent-home";
+import { homeStatus } from "./unresponsive-members";
 
 /** Time limit for the first attempt at each call of an export or import, in milliseconds. */
 export const CALL_TIMEOUT_MS = 15_000;

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
 import { admittedIdOf } from "@quorate/lifecycle";
-import { readRecord } from "@quorate/member-folder";
+import { readRecord } from "@quorate/member-directory";
 import { brokerConfigPath, type ServiceName } from "../connection/cluster-file";
 import type { BackupPlan, DevOptions } from "./dev-options";
 import { initialCluster, currentMembers, type Topology, type TopologyMember } from "./topology";

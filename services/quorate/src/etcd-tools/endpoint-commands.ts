@@ -15,7 +15,7 @@ import {
   type Health,
 } from "./endpoint-output";
 import type { EtcdctlFlags } from "./etcdctl-flags";
-import { NO_DEFRAG_OF_DIRECTORIES } from "./needless-commands";
+import { NO_DEFRAG_OF_DIRECTORIES } from "./unsupported-commands";
 import { resolveEndpointAccess, EndpointError, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
 import { wholeNumber } from "../terminal/whole-number";
 

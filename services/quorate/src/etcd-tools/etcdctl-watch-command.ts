@@ -1,17 +1,17 @@
 import { Command, CommanderError, Option } from "commander";
 import { keyRange } from "../client/range-flags";
 import { inputLines } from "../client/standard-input";
-import { splitLine } from "../client/txn-words";
+import { splitLine } from "../client/txn-args";
 import { printEvents, type WatchFlags } from "../client/watch-command";
 import { clusterCommand, keyOptions } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { requireReachable } from "../connection/retries";
-import { normalizeEtcdctlArgs } from "../endpoints/etcdctl-words";
+import { normalizeEtcdctlArgs } from "../endpoints/etcdctl-args";
 import { textLine } from "../output/output-format";
 import { hexOption } from "../output/simple-text";
 import { CommandError, ToolExit, usageError } from "../terminal/command-error";
 import { wholeNumber } from "../terminal/whole-number";
-import { argToBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/arg-bytes";
 import { PrintedWatch, responseRenderer, type PrintedWatchRequest } from "./printed-watch";
 
 interface Flags extends WatchFlags {

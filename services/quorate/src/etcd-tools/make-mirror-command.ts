@@ -18,7 +18,7 @@ import { printWarning } from "../output/print-warning";
 import { CommandError, usageError } from "../terminal/command-error";
 import { withTerminal } from "../terminal/prompt";
 import { wholeNumber } from "../terminal/whole-number";
-import { argToBytes } from "../terminal/word-bytes";
+import { argToBytes } from "../terminal/arg-bytes";
 import type { EtcdctlFlags } from "./etcdctl-flags";
 import { WatchResponses } from "./watch-responses";
 

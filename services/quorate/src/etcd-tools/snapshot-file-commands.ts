@@ -8,14 +8,14 @@ import {
 } from "@quorate/etcd-data";
 import { checkInitialMembers, isUsableUrl } from "@quorate/member";
 import { Command, Option } from "commander";
-import { bootstrapClusterId, withInitialMemberIds, parseInitialCluster } from "@quorate/member-folder";
+import { bootstrapClusterId, withInitialMemberIds, parseInitialCluster } from "@quorate/member-directory";
 import { checkSnapshotDigest } from "../admin/import/file-contents";
 import { acceptStaleOption, refuseStaleDatabase, type StaleFlags } from "../admin/import/stale-database";
 import type { OutputFlags } from "../connection/cluster-command";
 import { parseOutputFormat } from "../output/output-format";
 import { CommandError, usageError } from "../terminal/command-error";
 import { renderFileHash, renderSnapshotStatus } from "./etcdctl-output";
-import { writeRestoredDirectory } from "./restored-folder";
+import { writeRestoredDirectory } from "./restored-directory";
 import { wholeNumber } from "../terminal/whole-number";
 
 interface RestoreFlags extends StaleFlags {

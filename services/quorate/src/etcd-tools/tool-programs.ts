@@ -1,12 +1,12 @@
 import { Command } from "commander";
 import { alarmCommand } from "../admin/members/alarm-command";
 import { memberChangeCommands, memberListCommand } from "../admin/members/member-commands";
-import type { EtcdTool } from "../called-name";
+import type { EtcdTool } from "../invoked-name";
 import { txnCommand } from "../client/key-commands";
 import { toolVersionText } from "../etcd-version";
 import { kvCommands } from "../etcdctl-commands";
 import { addCompletion } from "../program";
-import { checkTextArguments } from "../terminal/word-bytes";
+import { checkTextArguments } from "../terminal/arg-bytes";
 import { explainUsageErrors } from "../usage-errors";
 import { checkPerfCommand } from "./check-perf-command";
 import { defragCommand, endpointCommand } from "./endpoint-commands";
@@ -19,7 +19,7 @@ import {
 } from "./etcdctl-output";
 import { etcdctlWatchCommand } from "./etcdctl-watch-command";
 import { makeMirrorCommand } from "./make-mirror-command";
-import { unsupportedCommand } from "./needless-commands";
+import { unsupportedCommand } from "./unsupported-commands";
 import { hashKvCommand, snapshotRestoreCommand, snapshotStatusCommand } from "./snapshot-file-commands";
 import { snapshotSaveCommand } from "./snapshot-save-command";
 import { parserExitCode } from "./tool-failures";

@@ -1,4 +1,4 @@
-import { UTF8_SEQUENCE } from "../terminal/word-bytes";
+import { UTF8_SEQUENCE } from "../terminal/arg-bytes";
 
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
 const ESCAPES: Readonly<Record<string, string>> = {

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { findProgram, searchedDirectories } from "@quorate/programs";
-import { argToBytes } from "./word-bytes";
+import { argToBytes } from "./arg-bytes";
 
 export interface CommandEnvironment {
   readonly env: NodeJS.ProcessEnv;

@@ -22,11 +22,11 @@ import {
   encodeReadRequest,
   type RawCommand,
 } from "@quorate/wire";
-import { RETAIN_IDLE_MS, RETAIN_MS_MAX } from "../watch-feed/kept-history";
+import { RETAIN_IDLE_MS, RETAIN_MS_MAX } from "../watch-feed/retained-history";
 import { AppliedState } from "../disk/applied-state";
 import { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
-import { MemoryHoldMarkerStore, NO_CRASHES } from "../../testing/applier-stand-ins";
+import { MemoryHoldMarkerStore, NO_CRASHES } from "../../testing/applier-fakes";
 import { BATCH_COST_MAX } from "./entry-applier";
 import { BackgroundPace } from "../disk/background-pace";
 import { ApplierActor } from "./applier-actor";

@@ -4,26 +4,26 @@ import type { ApplyResult, CommandOutcome, CommittedEntry, StateColumn } from "@
 import type { KeyValueBatch } from "@quorate/storage";
 import { guardTelemetry } from "@quorate/telemetry";
 import { encodeReadResults, ResponseEncoder, type Result } from "@quorate/wire";
-import { reportResponseFailure } from "../answers/answer-failure";
-import type { ApplyCrashDetector } from "./apply-crashes";
+import { reportResponseFailure } from "../responses/response-failure";
+import type { ApplyCrashDetector } from "./apply-crash-detector";
 import { EntryApplier, type AppliedEntries, type ApplyMemoryLimits } from "./entry-applier";
-import type { HoldMarkerStore } from "./hold-mark";
-import { ResultEncoder, type ResponseContext } from "../answers/answer-encoder";
-import { PartEncoder, type PartEncoderOptions } from "../answers/part-encoder";
+import type { HoldMarkerStore } from "./hold-marker";
+import { ResultEncoder, type ResponseContext } from "../responses/result-encoder";
+import { PartEncoder, type PartEncoderOptions } from "../responses/part-encoder";
 import type { BackgroundPace } from "../disk/background-pace";
 import { BackgroundWork, type BackgroundWorkOptions } from "./background-work";
-import { CacheSizer, type CacheHeadroom } from "./cache-keeper";
+import { CacheSizer, type CacheHeadroom } from "./cache-sizer";
 import { FeedSource } from "../watch-feed/feed-source";
 import { revisionTraces } from "../watch-feed/revision-traces";
-import { RetainedHistory } from "../watch-feed/kept-history";
+import { RetainedHistory } from "../watch-feed/retained-history";
 import { Scrub, StatePass } from "../disk/scrub";
 import { ThreadMeters } from "../meters/thread-meters";
-import { ResponseBufferPool } from "../answers/answer-memory";
-import { ReadExecutor, type ReadExecutorOptions } from "../answers/read-answers";
+import { ResponseBufferPool } from "../responses/response-buffer-pool";
+import { ReadExecutor, type ReadExecutorOptions } from "../responses/read-executor";
 import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { EntryResponse, ApplierMessage, ApplierReport, ApplyMessage } from "../messages/applier-messages";
-import { internalFailure } from "../messages/node-answers";
+import { internalFailure } from "../messages/node-responses";
 
 export interface ApplierOptions extends ReadExecutorOptions, PartEncoderOptions, ApplyMemoryLimits {
   /** The most bytes that the pool of response buffers keeps. See `MemoryBudget`. */

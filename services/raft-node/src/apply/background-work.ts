@@ -2,7 +2,7 @@ import { type ActorRef, assertNever, type Clock, EMPTY_BYTES, type Timer, utf8 }
 import type { IncrementalHash, Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
 import { failureOf, type ResponseEncoder, type Result } from "@quorate/wire";
-import { reportResponseFailure } from "../answers/answer-failure";
+import { reportResponseFailure } from "../responses/response-failure";
 import type {
   ResponseFailedReport,
   ApplierMessage,
@@ -14,9 +14,9 @@ import { CompactionPace, type CompactionPaceOptions } from "./compaction-pace";
 import { UsageQueries } from "./usage-queries";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { AppliedState } from "../disk/applied-state";
-import type { RetainedHistory } from "../watch-feed/kept-history";
-import { KeyCounter } from "./key-counting";
-import { encodeResults, internalFailure, encodeRefusalResponse, TIMED_OUT_RESULT } from "../messages/node-answers";
+import type { RetainedHistory } from "../watch-feed/retained-history";
+import { KeyCounter } from "./key-counter";
+import { encodeResults, internalFailure, encodeRefusalResponse, TIMED_OUT_RESULT } from "../messages/node-responses";
 
 export interface BackgroundWorkOptions {
   /** The most work in one step, in rows of ordinary size. */

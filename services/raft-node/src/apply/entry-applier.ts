@@ -35,13 +35,13 @@ import type { KeyValueBatch } from "@quorate/storage";
 import { guardTelemetry } from "@quorate/telemetry";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { AppliedState } from "../disk/applied-state";
-import type { ApplyCrashDetector } from "./apply-crashes";
+import type { ApplyCrashDetector } from "./apply-crash-detector";
 import { describeRequests, findFailingRequests } from "./failing-requests";
 import type { ApplyFailureReport, ApplyMessage } from "../messages/applier-messages";
 import { decodeCommittedEntry, withVoided } from "./committed-entries";
 import { HeldEntry } from "./held-entry";
-import type { HoldMarker, HoldMarkerStore } from "./hold-mark";
-import { isRequestFault } from "../disk/damage";
+import type { HoldMarker, HoldMarkerStore } from "./hold-marker";
+import { isRequestFault } from "../disk/corruption";
 
 /** A batch of entries that were applied together and are in the store now. */
 export interface AppliedEntries {

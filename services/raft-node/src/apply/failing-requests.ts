@@ -2,7 +2,7 @@ import type { CommittedEntry } from "@quorate/state-machine";
 import { decodeUtf8 } from "@quorate/base";
 import type { AppliedState } from "../disk/applied-state";
 import { withVoided } from "./committed-entries";
-import { isRequestFault } from "../disk/damage";
+import { isRequestFault } from "../disk/corruption";
 import type { FailingRequest } from "../messages/applier-messages";
 
 /** An entry with more failing requests than this is voided as a whole, because each one costs several trials. */

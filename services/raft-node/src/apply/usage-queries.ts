@@ -3,7 +3,7 @@ import { keyText, type Usage, type UsageEntry } from "@quorate/inspection";
 import type { PartSize, PrefixSizes, Steps } from "@quorate/mvcc";
 import type { StateMachine } from "@quorate/state-machine";
 import type { Result } from "@quorate/wire";
-import { internalFailure, TIMED_OUT_RESULT } from "../messages/node-answers";
+import { internalFailure, TIMED_OUT_RESULT } from "../messages/node-responses";
 
 export interface UsageQuery {
   readonly prefix: Uint8Array;

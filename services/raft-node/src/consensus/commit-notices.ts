@@ -1,6 +1,6 @@
 import type { Clock, Instant } from "@quorate/base";
 import type { AppendMessage, Envelope, LogIndex, MemberId } from "@quorate/raft";
-import { DelayedMessages, type PeerSender } from "./held-messages";
+import { DelayedMessages, type PeerSender } from "./delayed-messages";
 
 export interface CommitNoticesOptions {
   /** How long a notice waits for an append that replaces it, in milliseconds. */

@@ -20,7 +20,7 @@ import {
 import type { Proposals } from "./proposals";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
 import { checkReconfiguration } from "./reconfiguration-check";
-import { encodeResults, encodeRefusalResponse } from "../messages/node-answers";
+import { encodeResults, encodeRefusalResponse } from "../messages/node-responses";
 
 export interface MembershipChangesOptions {
   readonly clusterId: bigint;

@@ -3,7 +3,7 @@ import type { TraceContext } from "@quorate/telemetry";
 import type { RequestSteps } from "../meters/request-span";
 import type { EntryResponse, PendingResponse } from "../messages/applier-messages";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
-import { encodeRefusalResponse } from "../messages/node-answers";
+import { encodeRefusalResponse } from "../messages/node-responses";
 
 interface PendingProposal extends Requester {
   readonly term: Term;

@@ -14,7 +14,7 @@ import { MemoryAnchorDisk } from "../../../../libs/storage/testing/memory-anchor
 import { MemoryLogDisk, MemoryLogStorage } from "../../../../libs/storage/testing/memory-log-storage";
 import { SlottedAnchor } from "@quorate/storage";
 import { decodeCommandBatch, encodeCommandBatch } from "@quorate/wire";
-import { AnchorWriter } from "../log/anchor-keeper";
+import { AnchorWriter } from "../log/anchor-writer";
 import { LogWriterActor } from "../log/log-writer-actor";
 import type { LogWriterReport } from "../messages/log-writer-messages";
 import { SpaceAlarm } from "../space/space-alarm";

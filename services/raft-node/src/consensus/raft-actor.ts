@@ -11,18 +11,18 @@ import type {
 } from "@quorate/raft";
 import type { AppliedPosition, ClusterMember, Membership, StoreCondition } from "@quorate/state-machine";
 import type { TraceContext } from "@quorate/telemetry";
-import { DiskStallDetector } from "./disk-stall";
+import { DiskStallDetector } from "./disk-stall-detector";
 import type { EntryTraces } from "./entry-traces";
 import { MembershipChanges } from "./membership-changes";
 import { Proposals } from "./proposals";
 import type { LeadershipView, LeadershipChange, RaftMessage, NodeView } from "../messages/raft-messages";
-import { type ReadCounts, PendingReads } from "./reads";
+import { type ReadCounts, PendingReads } from "./pending-reads";
 import type { LeaseKeeper } from "../leases/lease-keeper";
 import type { LogWriterMessage } from "../messages/log-writer-messages";
 import type { SpaceAlarm } from "../space/space-alarm";
 import type { ProposedEntry } from "../space/quota-margin";
 import type { EntryResponse, ApplierMessage, ApplierReport } from "../messages/applier-messages";
-import { encodeRefusalResponse } from "../messages/node-answers";
+import { encodeRefusalResponse } from "../messages/node-responses";
 
 type SnapshotInstalledReport = Extract<ApplierReport, { kind: "snapshot-installed" }>;
 

@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from "node:util";
 import { KNOWN_TARGET, parseBackupMemoryQuery, S3_FILES, type KnownTarget, type S3Files } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/files";
-import { SOURCES_FILE } from "@quorate/member-folder";
+import { SOURCES_FILE } from "@quorate/member-directory";
 import { parseStoredJson, readJsonFile, formatStoredJson } from "@quorate/storage";
 import * as z from "zod";
 

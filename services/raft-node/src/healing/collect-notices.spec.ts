@@ -2,7 +2,7 @@ import { seededPrng, VirtualTime } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
 import { encodeLeaderNotice, Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
-import { collectNotices } from "./ask-leader";
+import { collectNotices } from "./query-leader";
 
 describe("the notices that decide about a member's data", () => {
   it("are only answers, because gateways and backup agents may publish on the common subject", async () => {

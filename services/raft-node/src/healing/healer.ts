@@ -6,11 +6,11 @@ import type { Membership } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import { serveBootstrapSubject } from "../messages/founding-subject";
+import { serveBootstrapSubject } from "../messages/bootstrap-subject";
 import { ownMembershipChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { DEFAULT_LEADER_PRIORITY, Placements, type Placement } from "../sites/placements";
 import { PreferredLeader } from "../sites/preferred-leader";
-import { sendHealMessage } from "./ask-leader";
+import { sendHealMessage } from "./query-leader";
 import {
   decodeHealMessage,
   encodeHealMessage,
@@ -29,7 +29,7 @@ import {
   type HealInput,
   type HealStep,
 } from "./heal-rules";
-import { HealthTracker, LogStalls, type MemberObservation } from "./health-record";
+import { HealthTracker, LogStalls, type MemberObservation } from "./health-tracker";
 
 export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "replacementsPerHourMax" | "admitsNoOthers"> {
   readonly memberId: MemberId;

@@ -1,5 +1,5 @@
 import type { MemberId } from "@quorate/raft";
-import { queryLeader, type PeerAccess } from "./ask-leader";
+import { queryLeader, type PeerAccess } from "./query-leader";
 
 /** How long a member receives nothing from a leader before it asks whether it was removed. */
 const LEADERLESS_MS = 10_000;

@@ -1,7 +1,7 @@
 import type { LogIndex } from "@quorate/raft";
 import type { RespondAs, LeaseQuery, RefusalReason, Result } from "@quorate/wire";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
-import { encodeResults, encodeRefusalResponse } from "../messages/node-answers";
+import { encodeResults, encodeRefusalResponse } from "../messages/node-responses";
 
 /** A gateway's queries about leases, which get one common response. */
 export class LeaseQueryBatch {

@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { LOGGED_START, appendStart, type LoggedStart } from "@quorate/backup";
 import { replaceFileAsync } from "@quorate/files";
 import type { LogEnd } from "@quorate/lineage";
-import { ANCHOR_FILE } from "@quorate/member-folder";
+import { ANCHOR_FILE } from "@quorate/member-directory";
 import { tryReadJsonFile, formatStoredJson } from "@quorate/storage";
 import * as z from "zod";
 

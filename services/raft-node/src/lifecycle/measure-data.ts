@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { maxOf } from "@quorate/base";
 import type { OwnData, Voter, QueryResponses, HostQuery } from "@quorate/lifecycle";
-import { SCRATCH_DIRECTORY, LOG_DIRECTORY } from "@quorate/member-folder";
+import { SCRATCH_DIRECTORY, LOG_DIRECTORY } from "@quorate/member-directory";
 import { hasVote, roleIn } from "@quorate/quorum";
 import type { LogStart } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";

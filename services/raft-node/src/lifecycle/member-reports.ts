@@ -2,7 +2,7 @@ import { EMPTY_BYTES } from "@quorate/base";
 import type { MemberReport } from "@quorate/lifecycle";
 import { requestOnce } from "@quorate/transport";
 import { decodeLeaderNotice, decodeNodeStatus, encodeNodeQuery, type NodeStatus } from "@quorate/wire";
-import type { PeerAccess } from "../healing/ask-leader";
+import type { PeerAccess } from "../healing/query-leader";
 
 type BrokerAccess = Pick<PeerAccess, "transport" | "subjects">;
 

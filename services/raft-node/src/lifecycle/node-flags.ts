@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Flags, Run } from "@quorate/lifecycle";
-import { bootstrapClusterId } from "@quorate/member-folder";
+import { bootstrapClusterId } from "@quorate/member-directory";
 import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { ParsedNodeOptions, NodeOptions } from "../options";

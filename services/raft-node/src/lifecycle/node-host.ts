@@ -33,28 +33,28 @@ import {
   writeRecord,
   reasonNotToQuarantine,
   quarantineData,
-} from "@quorate/member-folder";
+} from "@quorate/member-directory";
 import type { MemberId } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import { StorageLockedError } from "@quorate/storage";
 import type { Logger } from "@quorate/telemetry";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects } from "@quorate/wire";
-import { queryRunHistory, queryKnownLeader, collectNotices, type PeerAccess } from "../healing/ask-leader";
+import { queryRunHistory, queryKnownLeader, collectNotices, type PeerAccess } from "../healing/query-leader";
 import type { Applicant } from "../healing/heal-messages";
 import { peerUrlsForMemberList, type ParsedNodeOptions } from "../options";
 import { connectToBroker } from "../startup/connect-to-broker";
-import { lockMemberId } from "../startup/member-claim";
+import { lockMemberId } from "../startup/member-id-lock";
 import { initialBackupLocation, stageInitialBackup } from "../startup/restore/initial-backup";
 import { checkInitialBackup } from "../startup/restore/later-backups";
 import { recoverInPlace } from "./recover-in-place";
-import { BootstrapPeers } from "./founders";
+import { BootstrapPeers } from "./bootstrap-peers";
 import { measureOwnData, readStoredVoters, readLogEnd } from "./measure-data";
 import { queryMemberReports } from "./member-reports";
 import { toLifecycleFlags, restoresFromTarget } from "./node-flags";
 import { runLifecycle, StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 import { existsAsync } from "./survey-file";
-import { BackupTargetLister, useTargetVariables } from "./target-lookout";
+import { BackupTargetLister, useTargetVariables } from "./backup-target-lister";
 
 export interface NodeHostDependencies {
   readonly logger: Logger;

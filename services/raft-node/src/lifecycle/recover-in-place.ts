@@ -15,12 +15,12 @@ import {
   readInPlaceIntent,
   removeInPlaceIntent,
   type DataDirectoryHandle,
-} from "@quorate/member-folder";
+} from "@quorate/member-directory";
 import type { HardState } from "@quorate/raft";
 import { StorageLockedError, type LogIdentity, type LogStart, type LogStorage } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { generateTokenKey } from "@quorate/tokens";
-import { isCorruption } from "../disk/damage";
+import { isCorruption } from "../disk/corruption";
 import { reanchor } from "../startup/force-new-cluster/force-new-cluster";
 import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-cluster";
 import { toLogOwnerAndEnd } from "./measure-data";

@@ -32,8 +32,8 @@ import type { Lineage } from "@quorate/lineage";
 import { hasVote } from "@quorate/quorum";
 import type { Logger } from "@quorate/telemetry";
 import type { NodeStatus } from "@quorate/wire";
-import { collectNotices, type PeerAccess } from "../healing/ask-leader";
-import { BootstrapPeers } from "./founders";
+import { collectNotices, type PeerAccess } from "../healing/query-leader";
+import { BootstrapPeers } from "./bootstrap-peers";
 import { StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 
 /** What a running member needs of its host. */

@@ -3,7 +3,7 @@ import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import { MemoryAnchorDisk } from "../../../../libs/storage/testing/memory-anchor";
 import { MemoryLogDisk, MemoryLogStorage } from "../../../../libs/storage/testing/memory-log-storage";
 import { StorageWriteError, type LogStorage, type LogWrite, SlottedAnchor } from "@quorate/storage";
-import { AnchorWriter } from "./anchor-keeper";
+import { AnchorWriter } from "./anchor-writer";
 import { LogWriterActor } from "./log-writer-actor";
 import type { LogWriterBegun, LogWriterReport } from "../messages/log-writer-messages";
 

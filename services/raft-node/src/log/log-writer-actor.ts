@@ -1,7 +1,7 @@
 import { type Actor, type ActorRef, assertNever, type Clock } from "@quorate/base";
 import type { LogIndex } from "@quorate/raft";
 import type { LogStorage, LogWrite } from "@quorate/storage";
-import type { AnchorWriter } from "./anchor-keeper";
+import type { AnchorWriter } from "./anchor-writer";
 import type { ThreadMeters } from "../meters/thread-meters";
 import { LogPass, Scrub } from "../disk/scrub";
 import type {

@@ -3,11 +3,11 @@ import type { KeptWrites, OtherCluster } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import type { MetricRegistry, Sample } from "@quorate/telemetry";
 import type { PeerCounts } from "../meters/peer-traffic";
-import type { SiteRequestHandler } from "../sites/site-orders";
+import type { SiteRequestHandler } from "../sites/site-request-handler";
 import type { DiskSpace } from "./disk-space";
 import type { WaitHistograms } from "../meters/request-waits";
 import type { NodeCounts } from "../raft-node";
-import type { RoundTripProber } from "./round-trips";
+import type { RoundTripProber } from "./round-trip-prober";
 import type { AppliedCount, ThreadMeters } from "../meters/thread-meters";
 
 export interface NodeMetricsDependencies {

@@ -11,7 +11,7 @@ import {
 import type { ApplierMessage } from "../messages/applier-messages";
 import type { NodeView } from "../messages/raft-messages";
 import { RelayServer } from "../messages/relay-server";
-import { encodeResults, encodeRefusalResponse } from "../messages/node-answers";
+import { encodeResults, encodeRefusalResponse } from "../messages/node-responses";
 
 /** Requests that may wait for their response at once. Further ones are refused as overloaded. */
 const REQUESTS_MAX = 256;

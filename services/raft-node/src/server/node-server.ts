@@ -41,7 +41,7 @@ import {
   type StatusReport,
 } from "@quorate/wire";
 import { isOldVersion } from "@quorate/state-machine";
-import { FANOUT_LIMITS, StatusReportStore, PRESENCE_LIMITS } from "./notes";
+import { FANOUT_LIMITS, StatusReportStore, PRESENCE_LIMITS } from "./status-report-store";
 import { RequestWaits, type WaitHistograms } from "../meters/request-waits";
 import type { ExpiredLeases } from "../leases/expired-leases";
 import type { LeaseKeeper } from "../leases/lease-keeper";
@@ -49,7 +49,7 @@ import { DeliveryWindow } from "./delivery-window";
 import { WriteFence } from "./write-fence";
 import type { Requester, RaftMessage } from "../messages/raft-messages";
 import { startRequestSpan } from "../meters/request-span";
-import { encodeResults, encodeRefusalResponse } from "../messages/node-answers";
+import { encodeResults, encodeRefusalResponse } from "../messages/node-responses";
 
 export interface NodeServerDependencies {
   readonly subjects: Subjects;

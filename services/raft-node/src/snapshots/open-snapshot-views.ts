@@ -1,9 +1,9 @@
 import type { ActorRef, Clock, Timer } from "@quorate/base";
-import { reportResponseFailure } from "../answers/answer-failure";
+import { reportResponseFailure } from "../responses/response-failure";
 import type { BackgroundPace } from "../disk/background-pace";
 import type { AppliedState } from "../disk/applied-state";
 import type { ResponseFailedReport } from "../messages/applier-messages";
-import type { ChunkReaderOptions } from "./chunk-rows";
+import type { ChunkReaderOptions } from "./chunk-reader";
 import { SnapshotView } from "./snapshot-view";
 
 export interface ChunkOptions {

@@ -15,7 +15,7 @@ import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 import { SnapshotStaging } from "./snapshot-staging";
 import { OpenSnapshotViews, type ChunkOptions } from "./open-snapshot-views";
-import type { ChunkReaderOptions } from "./chunk-rows";
+import type { ChunkReaderOptions } from "./chunk-reader";
 import type { SnapshotView } from "./snapshot-view";
 
 type Message<Kind> = Extract<SnapshotMessage, { kind: Kind }>;

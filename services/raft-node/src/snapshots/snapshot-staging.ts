@@ -4,7 +4,7 @@ import type { Configuration, SnapshotHead } from "@quorate/raft";
 import { isStateColumn, type StateColumn } from "@quorate/state-machine";
 import type { KeyValueBatch, KeyValueStore } from "@quorate/storage";
 import { chainChunk, decodeSnapshotChunk, decodeSnapshotRows, type SnapshotSummary } from "@quorate/wire";
-import { reportResponseFailure } from "../answers/answer-failure";
+import { reportResponseFailure } from "../responses/response-failure";
 import type { ResponseFailedReport } from "../messages/applier-messages";
 import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotReport } from "../messages/snapshot-messages";

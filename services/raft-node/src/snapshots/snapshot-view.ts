@@ -11,7 +11,7 @@ import {
   type PartRange,
 } from "@quorate/wire";
 import type { BackgroundPace } from "../disk/background-pace";
-import { ChunkReader, type ChunkReaderOptions } from "./chunk-rows";
+import { ChunkReader, type ChunkReaderOptions } from "./chunk-reader";
 
 export interface SnapshotViewOptions extends ChunkReaderOptions {
   readonly transfer: number;

@@ -3,7 +3,7 @@ import type { Term } from "@quorate/raft";
 import type { Alarm, AlarmRequest, StoreCondition } from "@quorate/state-machine";
 import { decodeNodeResponse, decodeRawCommandBatch, encodeCommandBatch, type RawCommand } from "@quorate/wire";
 import type { Requester } from "../messages/raft-messages";
-import { encodeResults } from "../messages/node-answers";
+import { encodeResults } from "../messages/node-responses";
 
 /** The data of a proposed entry, and the requester that waits for its response. */
 export interface ProposedEntry {

@@ -8,7 +8,7 @@ import {
   TransportConfigurationError,
 } from "@quorate/transport-nats";
 import { EXIT } from "../exit-codes";
-import { CorruptStateError } from "../disk/damage";
+import { CorruptStateError } from "../disk/corruption";
 import { ThreadStartError } from "../threads/thread-ref";
 
 /** Errors of the file system that last until an operator corrects the path or its permissions. */

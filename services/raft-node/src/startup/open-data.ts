@@ -3,16 +3,16 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock, systemScheduler, type ActorRef } from "@quorate/base";
 import { missingRecoveryEntry } from "@quorate/lineage";
-import { LOG_DIRECTORY, ensureDirectoryId } from "@quorate/member-folder";
+import { LOG_DIRECTORY, ensureDirectoryId } from "@quorate/member-directory";
 import type { EntryId } from "@quorate/raft";
 import type { LogBootstrap, LogStart } from "@quorate/storage";
 import { DatabaseReadLock } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
-import { ReaderFallback } from "../answers/reader-fallback";
+import { ReaderFallback } from "../responses/reader-fallback";
 import { lastLogPosition } from "../log/log-end";
 import type { LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
 import { announceCorruption } from "./connect-to-broker";
-import { CorruptStateError, isCorruption } from "../disk/damage";
+import { CorruptStateError, isCorruption } from "../disk/corruption";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";
 import type { OpenedLog } from "../threads/log-writer-port";
@@ -26,7 +26,7 @@ import {
 } from "../threads/start-threads";
 import { decideStart, type StartDecision } from "./start-up";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
-import type { ThreadPulse } from "../threads/thread-watch";
+import type { ThreadPulse } from "../threads/thread-watchdog";
 
 export interface OpenDataDependencies {
   /** Directory of the compiled thread files. */

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { LOG_DIRECTORY } from "@quorate/member-folder";
+import { LOG_DIRECTORY } from "@quorate/member-directory";
 import { repairOverlaidCopy } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
 

@@ -17,7 +17,7 @@ import {
 } from "@quorate/storage";
 import type { InitialAnchor } from "../messages/log-writer-messages";
 import { type AnchorLookup, lastLogPosition } from "../log/log-end";
-import { OnlyCopyError } from "../disk/damage";
+import { OnlyCopyError } from "../disk/corruption";
 
 /** What a start has read from the log, the anchor and the applied state. */
 export interface StoredState {

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { LOG_DIRECTORY } from "@quorate/member-folder";
+import { LOG_DIRECTORY } from "@quorate/member-directory";
 import type { LogIndex } from "@quorate/raft";
 import type { Membership, StateMachine } from "@quorate/state-machine";
 import type { LogIdentity } from "@quorate/storage";

@@ -8,8 +8,8 @@ import type {
   ApplyMessage,
   PendingResponse,
 } from "../messages/applier-messages";
-import type { ReaderMessage, ReaderReport } from "../answers/reader-actor";
-import type { ChannelCodec, Packed } from "./lane";
+import type { ReaderMessage, ReaderReport } from "../responses/reader-actor";
+import type { ChannelCodec, Packed } from "./thread-channel";
 import { packLeases, readEntries, unpackLeases, writeEntries, type PackedLeases } from "./packing";
 import type { RecordReader, RecordWriter } from "./records";
 

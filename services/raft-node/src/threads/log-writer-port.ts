@@ -3,7 +3,7 @@ import type { LogStart } from "@quorate/storage";
 import type { WalCorruption } from "@quorate/storage-rocksdb";
 import type { LogWriterBegun, LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
 import type { AnchorLookup } from "../log/log-end";
-import type { ChannelCodec } from "./lane";
+import type { ChannelCodec } from "./thread-channel";
 import { readEntries, writeEntries } from "./packing";
 import type { RecordReader } from "./records";
 

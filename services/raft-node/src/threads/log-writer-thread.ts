@@ -10,9 +10,9 @@ import {
 import { checkWal, RocksLogStorage, type RocksLogStorageOptions } from "@quorate/storage-rocksdb";
 import type { Configuration } from "@quorate/raft";
 import { systemClock } from "@quorate/base";
-import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY } from "@quorate/member-folder";
+import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY } from "@quorate/member-directory";
 import { LogWriterActor, type LogWriterOptions } from "../log/log-writer-actor";
-import { AnchorWriter, type AnchorWriterOptions } from "../log/anchor-keeper";
+import { AnchorWriter, type AnchorWriterOptions } from "../log/anchor-writer";
 import { ThreadMeters } from "../meters/thread-meters";
 import { lookUpAnchor } from "../log/log-end";
 import { LOG_WRITER_CODECS, type OpenedLog } from "./log-writer-port";

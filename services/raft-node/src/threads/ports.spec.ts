@@ -1,7 +1,7 @@
 import { RAFT_DEFAULTS } from "@quorate/raft";
 import { retainedBufferBytes } from "@quorate/testing";
 import { APPLIER_CODECS } from "./applier-port";
-import { type ChannelCodec, ChannelReceiver, ChannelSender, openThreadChannel } from "./lane";
+import { type ChannelCodec, ChannelReceiver, ChannelSender, openThreadChannel } from "./thread-channel";
 import { LOG_WRITER_CODECS } from "./log-writer-port";
 
 /** Sends a message through a lane. `isCloned`: it was no record. */

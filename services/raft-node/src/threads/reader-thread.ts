@@ -1,7 +1,7 @@
 import { systemClock } from "@quorate/base";
 import type { StateColumn } from "@quorate/state-machine";
 import { DatabaseReadLock, loadEngine, SharedStoreReader } from "@quorate/storage-rocksdb";
-import { ReaderActor, type ReaderOptions } from "../answers/reader-actor";
+import { ReaderActor, type ReaderOptions } from "../responses/reader-actor";
 import { READER_CODECS } from "./applier-port";
 import { runThread } from "./thread-main";
 

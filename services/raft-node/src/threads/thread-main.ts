@@ -3,9 +3,9 @@ import { type Actor, type ActorRef, asError } from "@quorate/base";
 import { startGcScheduler, type GcScheduler, type ThreadName } from "@quorate/memory";
 import { countEngineCalls, onLookupBytes, watchDatabaseFiles } from "@quorate/storage-rocksdb";
 import { onTelemetryFailure } from "@quorate/telemetry";
-import { type ChannelCodec, ChannelReceiver, ChannelSender } from "./lane";
+import { type ChannelCodec, ChannelReceiver, ChannelSender } from "./thread-channel";
 import type { ThreadData } from "./thread-ref";
-import { ThreadPulse } from "./thread-watch";
+import { ThreadPulse } from "./thread-watchdog";
 
 export interface ThreadActor<Message> {
   readonly actor: Actor<Message>;

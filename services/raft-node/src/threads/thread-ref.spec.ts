@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTelemetryFailure } from "@quorate/telemetry";
 import { buildSync } from "esbuild";
-import type { ChannelCodec } from "./lane";
+import type { ChannelCodec } from "./thread-channel";
 import { ThreadRef } from "./thread-ref";
 
 /** A thread that reports each number, and fails at a negative one. Its metrics fail at a fraction. Odd numbers are cloned. */

@@ -28,7 +28,7 @@ import {
 } from "@quorate/wire";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { PublisherElection } from "./publisher-election";
-import { FeedSubscribers } from "./feed-readers";
+import { FeedSubscribers } from "./feed-subscribers";
 import { FeedPositionBatcher } from "./feed-position-batcher";
 import type { ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
 

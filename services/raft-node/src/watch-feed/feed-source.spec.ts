@@ -11,7 +11,7 @@ import {
 import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
 import type { ResponseFailedReport, FeedReport } from "../messages/applier-messages";
 import { FEED_BYTES_MAX, FeedSource } from "./feed-source";
-import { RetainedHistory } from "./kept-history";
+import { RetainedHistory } from "./retained-history";
 import type { AppliedState } from "../disk/applied-state";
 
 const term = 1 as Term;

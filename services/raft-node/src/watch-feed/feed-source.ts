@@ -4,10 +4,10 @@ import type { RevisionTraces } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
 import { decodeHistoryRequest, encodeFeedBatch, type FeedSpan } from "@quorate/wire";
-import { reportResponseFailure } from "../answers/answer-failure";
+import { reportResponseFailure } from "../responses/response-failure";
 import type { ResponseFailedReport, ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
 import { encodeHistory, FEED_EVENTS_MAX, fitsFeed, withoutPreviousValues, withPreviousValues } from "./history";
-import type { RetainedHistory } from "./kept-history";
+import type { RetainedHistory } from "./retained-history";
 import type { AppliedState } from "../disk/applied-state";
 
 type AppliedEvents = Pick<

@@ -10,11 +10,11 @@ import { leaderLostAfterMs, type Subjects } from "@quorate/wire";
 import { contend, WitnessStores, type WitnessStore } from "@quorate/witness";
 import type { RaftMessage } from "../messages/raft-messages";
 import { memberNameOrId } from "../timeline/membership-events";
-import { FormerObjectCleaner } from "./former-objects";
+import { FormerObjectCleaner } from "./former-object-cleaner";
 import { ProgressNotes } from "./progress-notes";
-import { WitnessClient } from "./witness-answers";
+import { WitnessClient } from "./witness-client";
 import { WitnessChanges } from "./witness-changes";
-import { computeWitnessStatus } from "./witness-facts";
+import { computeWitnessStatus } from "./witness-status";
 import { WitnessMessages, type WitnessResponse, type WitnessQuery } from "./witness-messages";
 import { decideStop, mayDeleteFormerObjects } from "./witness-rules";
 

@@ -12,7 +12,7 @@ import {
   type Contender,
   type WitnessStores,
 } from "@quorate/witness";
-import { encodeResults, encodeRefusalResponse } from "../messages/node-answers";
+import { encodeResults, encodeRefusalResponse } from "../messages/node-responses";
 import { ownMembershipChange, type RaftMessage } from "../messages/raft-messages";
 import { memberNameOrId } from "../timeline/membership-events";
 import type { WitnessMessages } from "./witness-messages";

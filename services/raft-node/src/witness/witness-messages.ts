@@ -4,7 +4,7 @@ import { ID } from "@quorate/storage";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
-import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/founding-subject";
+import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/bootstrap-subject";
 
 const WITNESS_QUERY = z.discriminatedUnion("kind", [
   /** Asks a voter to race for an object of a test. Without halves, it only looks for the object. */

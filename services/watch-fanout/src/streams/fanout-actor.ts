@@ -22,7 +22,7 @@ import {
   type EventPublisherMessage,
   type PublisherElectionMessage,
 } from "../publishing/event-publisher";
-import { DeliveryPacer } from "./delivery-pace";
+import { DeliveryPacer } from "./delivery-pacer";
 import { FanoutSpans } from "./fanout-spans";
 import type { FeedMessage } from "../feed/feed-follower";
 import type { HistoryMessage } from "../feed/history-reader";

@@ -7,7 +7,7 @@ import { run, type ProcessResult } from "../../../harness/child-process";
 import { EtcdClient } from "../../../harness/etcd-client";
 import { etcdProgram, EtcdServer, findProgram } from "../../../harness/etcd-server";
 import { eventually } from "../../../harness/eventually";
-import { ManagedProcess } from "../../../harness/supervised-process";
+import { ManagedProcess } from "../../../harness/managed-process";
 import { MemberCluster } from "../../../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../../../harness/repository";
 import { temporaryDirectory } from "../../../harness/temporary-directory";

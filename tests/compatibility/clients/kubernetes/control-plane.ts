@@ -8,7 +8,7 @@ import { buffer, text } from "node:stream/consumers";
 import { run } from "../../../harness/child-process";
 import { findProgram } from "../../../harness/etcd-server";
 import { eventually } from "../../../harness/eventually";
-import { ManagedProcess } from "../../../harness/supervised-process";
+import { ManagedProcess } from "../../../harness/managed-process";
 import { freePorts } from "../../../harness/ports";
 import { temporaryDirectory, type TemporaryDirectory } from "../../../harness/temporary-directory";
 

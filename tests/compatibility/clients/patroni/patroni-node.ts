@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { run, succeed } from "../../../harness/child-process";
 import { findProgram } from "../../../harness/etcd-server";
 import { HttpCaller } from "../../../harness/http-caller";
-import { ManagedProcess } from "../../../harness/supervised-process";
+import { ManagedProcess } from "../../../harness/managed-process";
 import { freePorts } from "../../../harness/ports";
 import { CLIENT } from "../users";
 

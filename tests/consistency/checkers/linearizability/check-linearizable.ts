@@ -12,7 +12,7 @@ import { HistoryViolation, NotCheckedError } from "../violation";
 import type { SearchEntry } from "./history-search";
 import { EMPTY_STATE, KeyValueModel, type KeyValueState } from "./key-value-model";
 import { partitions } from "./partition";
-import { SegmentedSearch, SearchLimitError, type LongestTotalOrder } from "./piecewise-search";
+import { SegmentedSearch, SearchLimitError, type LongestTotalOrder } from "./segmented-search";
 import { VersionIdentities } from "./version-identities";
 
 /** The limits of the search. A history beyond them counts as not checked. */

@@ -3,7 +3,7 @@ import { seededPrng, type Prng } from "@quorate/base";
 import { NotInTimeError } from "../../../harness/eventually";
 import { shuffled } from "../nemesis";
 import { runAndCheckRound, type CommonRoundOptions, type RoundReport, type RoundContext } from "../round";
-import { restoreDisk, injectFaults, type HealableFault } from "./data-faults";
+import { restoreDisk, injectFaults, type HealableFault } from "./healable-faults";
 import { SupervisedMembers } from "./supervised-members";
 
 export interface HealingRoundOptions extends CommonRoundOptions {

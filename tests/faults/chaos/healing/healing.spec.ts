@@ -1,5 +1,5 @@
 import { runHealingRound } from "./healing-round";
-import { HEALABLE_FAULTS } from "./data-faults";
+import { HEALABLE_FAULTS } from "./healable-faults";
 
 // Goal: with --auto-heal nobody has to get up at night. Method: each fault once, under the checked load. `npm run chaos --
 // --auto-heal` does the same for longer. QUORATE_SEED repeats the draws.

@@ -4,7 +4,7 @@ import type { Nemesis, NemesisContext } from "../nemesis";
 import { compaction, membership, moveLeader } from "./administration";
 import { clockJump, environmentWithClock } from "./clock-jump";
 import { corruption } from "./corruption";
-import { blackholeUntilSnapshot, LOG_KEEP_ENTRIES, minorityWakes } from "./findings";
+import { blackholeUntilSnapshot, LOG_KEEP_ENTRIES, minorityWakes } from "./known-failures";
 import { diskFull, fsyncFailure, lyingDisks, powerLoss, slowSync } from "./disk";
 import { freeze } from "./freeze";
 import { kill, restartStorm } from "./kill";

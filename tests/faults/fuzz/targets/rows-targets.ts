@@ -31,7 +31,7 @@ import {
   encodeTrailer,
 } from "../../../../services/quorate/src/admin/export/export-format";
 import { ZodError } from "zod";
-import { explainFence, parseFenceMarker } from "@quorate/member-folder";
+import { explainFence, parseFenceMarker } from "@quorate/member-directory";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
 
 const identity = {

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import Ajv from "ajv";
 import { parseAgentOptions } from "@quorate/backup-agent";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
-import { parseInitialCluster, type InitialMember } from "@quorate/member-folder";
+import { parseInitialCluster, type InitialMember } from "@quorate/member-directory";
 import { parseStoreOptions } from "@quorate/raft-node";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
 

@@ -6,7 +6,7 @@ import type { MemberId, Term } from "../../routing/leader-view";
 import type { CallOutcome } from "../../call/routed-call";
 import type { GatewayOptions } from "../../gateway";
 import { toClientStatus } from "../../call/request-failure";
-import { memberId } from "../../../testing/bench";
+import { memberId } from "../../../testing/routing-harness";
 import { refuse, type ScriptedNode } from "../../../testing/scripted-node";
 import { GENERATED_ID_BASE, testGateway, type TestGateway } from "../../../testing/test-gateway";
 

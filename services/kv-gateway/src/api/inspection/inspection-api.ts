@@ -22,7 +22,7 @@ import {
   type StatusWithTimeline,
 } from "@quorate/wire";
 import type { AuthView } from "../../middleware/auth/auth-view";
-import type { Authenticator } from "../../middleware/auth/login";
+import type { Authenticator } from "../../middleware/auth/authenticator";
 import type { ApiMethod } from "../../call/api-method";
 import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import type { MemberId } from "../../routing/leader-view";
@@ -36,7 +36,7 @@ import { withAge } from "./queue-sampler";
 import type { QuotaSampler } from "./quota-sampler";
 import { mergeEvents, mergeRevisionTimes } from "./timeline";
 import { LastSeenServices, brokerDisplayName } from "./last-seen-services";
-import { summarizeLineage } from "./lineage-facts";
+import { summarizeLineage } from "./lineage-summary";
 import { UsageGrowth } from "./usage-growth";
 
 export interface InspectionApiDependencies {

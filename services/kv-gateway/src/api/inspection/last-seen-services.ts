@@ -12,7 +12,7 @@ import {
 } from "@quorate/inspection";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import type { StatusReportWithAge } from "@quorate/wire";
-import { parseNewestReports } from "./note-contents";
+import { parseNewestReports } from "./status-reports";
 import { isSameProcess, SeparateServices, type Presence } from "./separate-services";
 
 /** After how long without a report each kind of service counts as unresponsive. The order of the keys is that of the service list. An idle gateway reports every ten seconds, and so does its broker through it. */

@@ -5,7 +5,7 @@ import { hasVote } from "@quorate/quorum";
 import type { StatusReportWithAge, NodeMember, StatusWithReports } from "@quorate/wire";
 import { SeparateServices } from "./separate-services";
 import { countServices } from "./service-counts";
-import { parseNewestReports, countNatsWatchers } from "./note-contents";
+import { parseNewestReports, countNatsWatchers } from "./status-reports";
 
 type ReportedDetails = Pick<OverviewDetails, "gateways" | "natsWatchers" | "growingPrefix" | "backups">;
 

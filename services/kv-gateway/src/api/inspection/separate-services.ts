@@ -7,7 +7,7 @@ import {
   type ProcessFacts,
 } from "@quorate/inspection";
 import type { StatusReportWithAge } from "@quorate/wire";
-import { parseNewestReports, newestReports } from "./note-contents";
+import { parseNewestReports, newestReports } from "./status-reports";
 
 export type Presence = StatusReports["presence"] & { readonly ageMs: number; readonly ageSeconds: number };
 

@@ -1,7 +1,7 @@
 // Counts the services on which the cluster's fault tolerance rests. The list of services waits for 5 to 13 seconds before it calls one unresponsive, because a false alarm is costly. Here a false promise is the costly error, so a service stops counting as soon as one report is overdue.
 import { DEVELOPMENT_BROKER, PRESENCE_INTERVAL_MS, type ProcessFacts, type ServiceCounts } from "@quorate/inspection";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
-import { parseNewestReports, newestReports } from "./note-contents";
+import { parseNewestReports, newestReports } from "./status-reports";
 import { isSameProcess, type SeparateServices } from "./separate-services";
 
 const OVERDUE_MS = 1.5 * PRESENCE_INTERVAL_MS;

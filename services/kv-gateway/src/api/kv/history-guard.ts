@@ -28,7 +28,7 @@ import { wouldCompactionHelp, reservedStoreBytes } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome, RoutedCall } from "../../call/routed-call";
-import { flowOfCall } from "../../call/shares";
+import { flowOfCall } from "../../call/flows";
 import type { LimitListener } from "../../middleware/limits/limit-counters";
 import { NO_NAME, PrefixNames } from "../../middleware/metrics/prefix-names";
 import type { ReportedSpace, LeaderTracker } from "../../routing/leader-tracker";

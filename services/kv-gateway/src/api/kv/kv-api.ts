@@ -26,10 +26,10 @@ import type { KeyRequest, ReadCall, WriteCall, WriteKind } from "../../call/rout
 import type { RateQuotas } from "../../middleware/limits/rate-quotas";
 import type { ApiCalls } from "../api-calls";
 import type { Abandonable, ResponseCallback, ApiMethod, CallContext } from "../../call/api-method";
-import type { ResponseBudget } from "../answer-budget";
+import type { ResponseBudget } from "../response-budget";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { unknownOutcome, type FailureCode, type RequestFailure } from "../../call/request-failure";
-import { countRangeCompares, countIgnoreValuePuts } from "./hidden-work";
+import { countRangeCompares, countIgnoreValuePuts } from "./cost-estimates";
 import type { HistoryGuard } from "./history-guard";
 import type { SliceOptions, SliceReader } from "./range-slices";
 import { touchesManyKeys } from "../../routing/call-costs";

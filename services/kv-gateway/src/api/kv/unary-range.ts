@@ -8,7 +8,7 @@ import {
   type RangeEnd,
 } from "@quorate/protocol";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
-import { type ResponseBudget, type MemoryReservation, type ResponseRefusal, respondWithReservation } from "../answer-budget";
+import { type ResponseBudget, type MemoryReservation, type ResponseRefusal, respondWithReservation } from "../response-budget";
 import {
   type ResponseCallback,
   RESPONSE_BYTES_MAX,
@@ -17,8 +17,8 @@ import {
   fail,
 } from "../../call/api-method";
 import { definiteFailure, type FailureCode, type RequestFailure } from "../../call/request-failure";
-import { flowOfCall } from "../../call/shares";
-import { ChunkedCollector, ContiguousCollector, type ResponseCollector } from "./collected-answer";
+import { flowOfCall } from "../../call/flows";
+import { ChunkedCollector, ContiguousCollector, type ResponseCollector } from "./response-collector";
 import { RangeSlices, type SliceReader } from "./range-slices";
 
 export interface UnaryRangeCall {

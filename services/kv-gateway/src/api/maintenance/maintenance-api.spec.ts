@@ -4,7 +4,7 @@ import { etcdserverpb } from "@quorate/protocol";
 import type { NodeResponse } from "@quorate/wire";
 import type { CallOutcome } from "../../call/routed-call";
 import type { GatewayOptions } from "../../gateway";
-import { memberId } from "../../../testing/bench";
+import { memberId } from "../../../testing/routing-harness";
 import { refuse, responseAt } from "../../../testing/scripted-node";
 import { testGateway } from "../../../testing/test-gateway";
 import type { ApiMethod } from "../../call/api-method";

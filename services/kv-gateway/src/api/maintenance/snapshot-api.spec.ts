@@ -12,7 +12,7 @@ import type { MemberId } from "../../routing/leader-view";
 import { NodeQueries } from "../../routing/node-queries";
 import type { RequestFailure } from "../../call/request-failure";
 import type { StreamCall } from "../../call/stream-method";
-import { memberId } from "../../../testing/bench";
+import { memberId } from "../../../testing/routing-harness";
 import { encodeTransferChunks } from "../../../testing/encoded-state";
 import { testGateway } from "../../../testing/test-gateway";
 

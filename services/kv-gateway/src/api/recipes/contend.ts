@@ -4,7 +4,7 @@ import { ContenderQueue, isQueued, proclaimPlan, type Contender } from "@quorate
 import type { LeaseId } from "@quorate/lease";
 import { signedId, type v3lockpb } from "@quorate/protocol";
 import type { FailureCode } from "../../call/request-failure";
-import type { DeletionWatcher } from "./deletions";
+import type { DeletionWatcher } from "./deletion-watcher";
 import { RecipeError, REPLACED_BY_RETRY, type Caller, type RecipeStore } from "./recipe-store";
 
 export interface ContendRequest {

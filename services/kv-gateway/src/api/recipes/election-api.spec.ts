@@ -5,7 +5,7 @@ import type { CallContext } from "../../call/api-method";
 import type { StreamCall } from "../../call/stream-method";
 import { grpcStatusOf } from "../../call/request-failure";
 import { GENERATED_LEASE_ID } from "../../../testing/test-gateway";
-import { RecipeHarness, type TestCall } from "../../../testing/recipe-bench";
+import { RecipeHarness, type TestCall } from "../../../testing/recipe-harness";
 
 const pb = v3electionpb;
 type LeaderKey = v3electionpb.LeaderKey.$Properties;

@@ -2,7 +2,7 @@ import { decodeUtf8, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb, saturatingNumber, v3lockpb, wireId } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
-import { RecipeHarness, type TestCall } from "../../../testing/recipe-bench";
+import { RecipeHarness, type TestCall } from "../../../testing/recipe-harness";
 import { refuse } from "../../../testing/scripted-node";
 
 const { LockRequest, LockResponse, UnlockRequest, UnlockResponse } = v3lockpb;

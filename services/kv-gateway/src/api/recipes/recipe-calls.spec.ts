@@ -1,8 +1,8 @@
 import { VirtualTime } from "@quorate/base";
 import { v3lockpb } from "@quorate/protocol";
 import { NO_TRACER } from "@quorate/telemetry";
-import { ResponseBudget } from "../answer-budget";
-import { LargeResponseDelivery } from "../large-answer-delivery";
+import { ResponseBudget } from "../response-budget";
+import { LargeResponseDelivery } from "../large-response-delivery";
 import { ApiCalls } from "../api-calls";
 import type { Abandonable } from "../../call/api-method";
 import { testGateway } from "../../../testing/test-gateway";

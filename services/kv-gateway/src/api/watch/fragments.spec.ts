@@ -1,4 +1,4 @@
-import { splitIntoFragments } from "./revision-answers";
+import { splitIntoFragments } from "./revision-response-builder";
 
 const sizes = (lengths: readonly number[], bytesMax: number): number[][] =>
   splitIntoFragments(

@@ -4,7 +4,7 @@ import { etcdserverpb, mvccpb } from "@quorate/protocol";
 import type { HistoryChunk, HistoryQuery, WatchEvent } from "@quorate/watch";
 import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fanout";
 import type { RequestFailure } from "../../call/request-failure";
-import { ResponseJoiner } from "../../../testing/answer-joiner";
+import { ResponseJoiner } from "../../../testing/response-joiner";
 import { testGateway } from "../../../testing/test-gateway";
 import type { WatchSink, WatchStream } from "./watch-stream";
 

@@ -2,8 +2,8 @@ import { pushAll } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { FlowKey } from "@quorate/protocol";
 import { watchEventsSize } from "@quorate/wire";
-import type { ResponseBudget, MemoryReservation, ResponseRefusal } from "../answer-budget";
-import { encodeEvents, RESPONSE_HEAD_BYTES_MAX, type ResponseFormat } from "./revision-answers";
+import type { ResponseBudget, MemoryReservation, ResponseRefusal } from "../response-budget";
+import { encodeEvents, RESPONSE_HEAD_BYTES_MAX, type ResponseFormat } from "./revision-response-builder";
 
 export interface LargeRevisionOptions {
   readonly revision: Revision;

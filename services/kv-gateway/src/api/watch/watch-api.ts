@@ -8,12 +8,12 @@ import type { StreamId } from "@quorate/watch";
 import type { RespondAs, Subjects } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { NodeQueries } from "../../routing/node-queries";
-import { ResponseBudget } from "../answer-budget";
+import { ResponseBudget } from "../response-budget";
 import type { WatchableRanges } from "../../call/api-method";
 import { definiteFailure } from "../../call/request-failure";
 import { NO_FANOUT_MESSAGE, UnservedStreamMonitor, WatchProbe } from "./watch-health";
 import { WatchStream, type WatchSink, type WatchStreamDependencies } from "./watch-stream";
-import { createWatchSchedulers, type WatchSchedulers } from "./watch-turns";
+import { createWatchSchedulers, type WatchSchedulers } from "./watch-schedulers";
 import { LeaderProbe } from "./leader-probe";
 
 export interface WatchApiOptions {

@@ -1,7 +1,7 @@
 import { DecodeError } from "@quorate/protocol";
 import { decodeWatchRequest, type WatchRequest } from "@quorate/wire";
 import { definiteFailure } from "../../call/request-failure";
-import { flowOfCall } from "../../call/shares";
+import { flowOfCall } from "../../call/flows";
 import { type StreamMethod, ENDED_STREAM_CALL } from "../../call/stream-method";
 import type { RequestTraces } from "../../middleware/tracing/request-traces";
 import type { WatchApi } from "./watch-api";

@@ -32,15 +32,15 @@ import {
   type RequestFailure,
 } from "../../call/request-failure";
 import type { CallTrace, WatchableRanges } from "../../call/api-method";
-import type { ResponseBudget } from "../answer-budget";
+import type { ResponseBudget } from "../response-budget";
 import { LargeRevision } from "./large-revision";
 import { ProgressRequests } from "./progress-requests";
-import { WatchRequestQueue } from "./request-line";
-import { splitIntoFragments, RevisionResponseBuilder, type ResponseFormat, type WatchResponsePart } from "./revision-answers";
+import { WatchRequestQueue } from "./watch-request-queue";
+import { splitIntoFragments, RevisionResponseBuilder, type ResponseFormat, type WatchResponsePart } from "./revision-response-builder";
 import { RevisionRelay } from "./revision-relay";
-import { encodeSharedResponse } from "./shared-answers";
-import { inSequence, OrderedSteps, type CancelableWait } from "./waiting-line";
-import { costOfItems, waitForScheduler, type WatchSchedulers } from "./watch-turns";
+import { encodeSharedResponse } from "./shared-responses";
+import { inSequence, OrderedSteps, type CancelableWait } from "./ordered-steps";
+import { costOfItems, waitForScheduler, type WatchSchedulers } from "./watch-schedulers";
 
 /** Receives the responses of a stream. */
 export interface WatchSink {

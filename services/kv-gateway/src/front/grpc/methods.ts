@@ -3,7 +3,7 @@ import { type Http2Stream, MessageWriter, frameMessage, createPrefix } from "@qu
 import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
 import { definiteFailure } from "../../call/request-failure";
 import type { StreamMethod, StreamSink } from "../../call/stream-method";
-import type { PartFetcher } from "../../call/answer-parts";
+import type { PartFetcher } from "../../call/part-fetcher";
 import { type GrpcCall, SEND_BYTES_MAX } from "./call";
 
 /** Runs one call of a method. */

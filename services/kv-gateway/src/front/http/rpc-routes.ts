@@ -3,7 +3,7 @@ import { GrpcCode } from "@quorate/grpc";
 import { declaredRpcs, type DeclaredRpc, findOperation } from "@quorate/protocol";
 import { definiteFailure } from "../../call/request-failure";
 import type { ApiMethods } from "../../operations/methods";
-import { sendError, httpStatusOf } from "./answer";
+import { sendError, httpStatusOf } from "./responses";
 import type { RouteDependencies } from "./request";
 import { streamRoute, type OpenStreams } from "./stream-route";
 import { unaryRoute } from "./unary-route";

@@ -15,7 +15,7 @@ import type { CallContext } from "../../call/api-method";
 import { definiteFailure, type RequestFailure, toClientStatus } from "../../call/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
 import type { CallMeter } from "../../middleware/metrics/call-meters";
-import { beginStream, httpStatusOf } from "./answer";
+import { beginStream, httpStatusOf } from "./responses";
 import { clientAddressOf, parseHttpContext, type RouteDependencies } from "./request";
 import { JsonSplitter, JsonStreamError } from "./json-splitter";
 

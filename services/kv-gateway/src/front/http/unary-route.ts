@@ -4,7 +4,7 @@ import { RETRY_AFTER_MS } from "@quorate/memory";
 import { rpcSchemaOf, findOperation } from "@quorate/protocol";
 import { type ApiMethod, withSizeLimit, fail } from "../../call/api-method";
 import { jsonMethod } from "../../call/json-method";
-import type { ChunkedJson } from "../../call/json-text";
+import type { ChunkedJson } from "../../call/chunked-json";
 import {
   toFailureIdentity,
   definiteFailure,
@@ -14,7 +14,7 @@ import {
 } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import { metered } from "../../middleware/metrics/call-meters";
-import { sendError, beginStream } from "./answer";
+import { sendError, beginStream } from "./responses";
 import { awaitAdmission, parseHttpContext, readBody, type RouteDependencies, type RouteOptions } from "./request";
 
 /**

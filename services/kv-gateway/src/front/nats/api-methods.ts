@@ -13,14 +13,14 @@ import {
 } from "@quorate/protocol";
 import type { RequestAudit } from "../../middleware/audit/request-audit";
 import { guardedMethod } from "../../middleware/auth/guards";
-import type { Authenticator } from "../../middleware/auth/login";
+import type { Authenticator } from "../../middleware/auth/authenticator";
 import { withFirstChecks } from "../../middleware/limits/first-checks";
 import type { JsonMessages } from "../../call/json-method";
 import { type ApiMethod, withSizeLimit } from "../../call/api-method";
 import type { Gateway } from "../../gateway";
 import { HANDLERS } from "../../operations/handlers";
 import { checkedMethod } from "../../operations/methods";
-import { BatchMemory } from "./batch-answers";
+import { BatchMemory } from "./batch-response-collector";
 import { batchMethod } from "./batch-method";
 
 /** One method of the NATS API: `quorate.<cluster>.<service>.<method>`. */

@@ -3,7 +3,7 @@ import { decodeBatchRequest, encodeBatchResponse, tryDecode, type BatchCall } fr
 import { decodeCompactRequest } from "@quorate/wire";
 import { type ApiMethod, type CallContext, fail, PACED_BYTES_MIN } from "../../call/api-method";
 import { isBudgeted } from "../../call/routed-call";
-import { BatchResponseCollector, type BatchMemory, toFailedResponse } from "./batch-answers";
+import { BatchResponseCollector, type BatchMemory, toFailedResponse } from "./batch-response-collector";
 
 /** Serves `kv.batch`: many independent calls in one message. Each is validated, sent and completed like a single call. The response to the message waits for all of them. */
 export function batchMethod(

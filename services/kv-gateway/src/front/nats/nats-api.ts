@@ -36,10 +36,10 @@ import {
   type FailureListener,
 } from "../../call/request-failure";
 import { isBudgeted, type CallOutcome } from "../../call/routed-call";
-import { retryAfter } from "../http/answer";
+import { retryAfter } from "../http/responses";
 import { jsonMethod } from "../../call/json-method";
 import { type NatsMethod, requestFieldsOf } from "./api-methods";
-import { rangeTooLargeFailure, responseTooLargeFailure } from "./unsendable-answer";
+import { rangeTooLargeFailure, responseTooLargeFailure } from "./response-too-large";
 
 /** The sender of a request, as far as its response needs it. */
 export interface NatsCaller {

@@ -2,7 +2,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { decodeUtf8, utf8 } from "@quorate/base";
 import { headerOf } from "@quorate/transport";
-import { RecipeHarness } from "../../../testing/recipe-bench";
+import { RecipeHarness } from "../../../testing/recipe-harness";
 import { NO_LOGIN } from "../../../testing/test-methods";
 import { natsMethods } from "./api-methods";
 import { NatsApi } from "./nats-api";

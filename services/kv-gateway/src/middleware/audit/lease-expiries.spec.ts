@@ -2,7 +2,7 @@ import { VirtualTime } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
 import type { ExpiredLeaseList } from "@quorate/wire";
-import { memberId } from "../../../testing/bench";
+import { memberId } from "../../../testing/routing-harness";
 import type { NewEntry } from "./audit-log";
 import { LeaseExpiries } from "./lease-expiries";
 

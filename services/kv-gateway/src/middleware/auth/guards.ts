@@ -3,7 +3,7 @@ import type { Abandonable, ApiMethod, CallContext, ResponseCallback } from "../.
 import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
-import type { Authenticator } from "./login";
+import type { Authenticator } from "./authenticator";
 import { failureFor, requiredFreshness, checkPermission, type Freshness, type AuthenticatedCaller } from "./permissions";
 
 /** A member's errors that may only mean that this gateway doesn't know the newest users and roles. */

@@ -1,6 +1,6 @@
 import type { ClientMemory } from "@quorate/memory";
 import { definiteFailure } from "../../call/request-failure";
-import { flowOfCall } from "../../call/shares";
+import { flowOfCall } from "../../call/flows";
 import { ENDED_STREAM_CALL, type StreamMethod } from "../../call/stream-method";
 
 /** The memory of an open call, from its HTTP/2 stream to its method. */

@@ -2,7 +2,7 @@ import type { MemoryPressure } from "@quorate/memory";
 import type { Clock, Timer } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
 import { findOperation } from "@quorate/protocol";
-import { flowOfCall } from "../../call/shares";
+import { flowOfCall } from "../../call/flows";
 import type { StreamMethod, StreamSink, StreamCall } from "../../call/stream-method";
 import type { LimitListener } from "./limit-counters";
 

@@ -1,5 +1,5 @@
 import type { StreamSink } from "../../call/stream-method";
-import { PartFetcher } from "../../call/answer-parts";
+import { PartFetcher } from "../../call/part-fetcher";
 import { SharedMessages } from "@quorate/grpc";
 import { Counter } from "@quorate/telemetry";
 import { countedMethod, countedStream, MessageMeter } from "./message-meter";

@@ -3,7 +3,7 @@ import { keyText } from "@quorate/inspection";
 import type { AuditQuery } from "@quorate/kv-gateway";
 import { Command, Option } from "commander";
 import { BrokerConnection } from "../backup/broker-connection";
-import { argToBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/arg-bytes";
 import { usageError } from "../../terminal/command-error";
 import { brokerOptions, type OutputFlags } from "../../connection/cluster-command";
 import { entryLine } from "./audit-output";

@@ -2,7 +2,7 @@ import { findMissingBackup } from "@quorate/backup";
 import { Command } from "commander";
 import { usageError } from "../../terminal/command-error";
 import { wantsJson, textLine } from "../../output/output-format";
-import { clockJumpWarnings } from "../restore/point-notes";
+import { clockJumpWarnings } from "../restore/point-warnings";
 import { HISTORY_HELP } from "../restore/restore-flags";
 import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";

@@ -14,7 +14,7 @@ import { hashInScratchDirectory } from "@quorate/restore";
 import { textLine } from "../../output/output-format";
 import { CommandError } from "../../terminal/command-error";
 import { ProgressBar } from "../../terminal/progress-line";
-import { rewriteCommandLine } from "../../terminal/repeated-command";
+import { rewriteCommandLine } from "../../terminal/rewrite-command-line";
 import { tuneForBulkData } from "../bulk-data";
 import { findRestorePoint } from "../restore/restore-point";
 import { RowProgress } from "../restore/row-progress";

@@ -3,7 +3,7 @@ import { resolve, join } from "node:path";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { repeatedList } from "../../terminal/repeated-list";
-import { CertificateDirectory, type CertificateOwner } from "./certificate-folder";
+import { CertificateDirectory, type CertificateOwner } from "./certificate-directory";
 import { shellQuote } from "../../terminal/command-name";
 import { wholeNumber } from "../../terminal/whole-number";
 

@@ -7,10 +7,10 @@ import { clusterCommand, exactOption, keyOptions, type OutputFlags } from "../..
 import { withClient } from "../../connection/connection";
 import { differenceOptions, type DifferenceFlags } from "../../output/differences";
 import { renderInChunks, textLines, wantsJson } from "../../output/output-format";
-import { printChunks } from "../../output/print-parts";
+import { printChunks } from "../../output/print-chunks";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { ProgressBar } from "../../terminal/progress-line";
-import { argToBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/arg-bytes";
 import type { BackupChoice } from "../restore/restore-flags";
 import { parseMoment } from "../past/as-of";
 import { findBackupsToRead } from "../past/find-backups";

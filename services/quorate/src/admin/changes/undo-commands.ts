@@ -1,7 +1,7 @@
 /** Builds the `quorate undelete` commands that undo the shown changes. */
 import type { Command } from "commander";
-import { rewriteCommandLine } from "../../terminal/repeated-command";
-import { bytesToArg } from "../../terminal/word-bytes";
+import { rewriteCommandLine } from "../../terminal/rewrite-command-line";
+import { bytesToArg } from "../../terminal/arg-bytes";
 import { SINGLE_KEYS_MAX, type ChangeReport, type UndoableKey } from "./change-report";
 import type { ChangeSelection, SelectionFlags } from "./change-selection";
 

@@ -22,7 +22,7 @@ import { clusterAdvice } from "../../connection/cluster-advice";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { resolveEndpointFlags, findInstallation } from "../../connection/cluster-resolver";
 import { withClient, type ConnectionInfo } from "../../connection/connection";
-import { homeStatus } from "../../connection/silent-home";
+import { homeStatus } from "../../connection/unresponsive-members";
 import { withEtcdctlVariables } from "../../endpoints/endpoint-settings";
 import { parseOutputFormat } from "../../output/output-format";
 import { brokerPingFindings } from "./broker-pings";

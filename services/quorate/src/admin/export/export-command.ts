@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { everyKey, type KeyRange, type QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
 import { requireQuorum, withRetries, forEachConcurrently } from "../../connection/retries";
-import { argToBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/arg-bytes";
 import { ProgressLine } from "../../terminal/progress-line";
 import { clusterCommand, exactOption, keyOptions, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";

@@ -15,7 +15,7 @@ import { ExportedContents } from "./exported-contents";
 import { readNumberedLines } from "./file-lines";
 import type { ImportSource } from "./import-source";
 import { refuseStaleDatabase, type StaleFlags } from "./stale-database";
-import { HandwrittenContents } from "./typed-contents";
+import { HandwrittenContents } from "./handwritten-contents";
 
 /**
  * Detects the format of a file, and checks its contents.

@@ -9,7 +9,7 @@ import { PORTS, SECRETS, urlOf } from "../../installation/layout";
 import { CommandError } from "../../terminal/command-error";
 import { shellQuote } from "../../terminal/command-name";
 import { writeBrokerConfig } from "../broker/broker-config-command";
-import { CertificateDirectory, type CertificateOwner } from "../certs/certificate-folder";
+import { CertificateDirectory, type CertificateOwner } from "../certs/certificate-directory";
 import { DEFAULT_CA_DAYS, checkHosts, DEFAULT_CERTIFICATE_DAYS } from "../certs/certs-command";
 import { machineFiles } from "./machine-files";
 

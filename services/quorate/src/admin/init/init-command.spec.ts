@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { CertificateDirectory } from "../certs/certificate-folder";
+import { CertificateDirectory } from "../certs/certificate-directory";
 import { writeCluster, type InitFlags } from "./init-command";
 import { readS3Credentials } from "./s3-credentials";
 

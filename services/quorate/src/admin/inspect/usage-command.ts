@@ -17,7 +17,7 @@ import {
 } from "@quorate/inspection";
 import { Option, type Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { argToBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/arg-bytes";
 import { withClient } from "../../connection/connection";
 import { wantsJson, table, textLine } from "../../output/output-format";
 import { printIfTerminal, withProgress } from "../../terminal/progress-line";

@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import { hexId, parseHexId } from "@quorate/base";
 import { type CallOptions, type Member, type MembershipChange, ClusterMembership } from "@quorate/client";
 import { Command } from "commander";
-import { recoverMember, RecoveryRefusedError } from "@quorate/member-folder";
+import { recoverMember, RecoveryRefusedError } from "@quorate/member-directory";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { clusterCommand, consistencyOption, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";

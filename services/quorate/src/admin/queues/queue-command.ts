@@ -6,7 +6,7 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { parseRequestTimeoutMs } from "../../connection/cluster-resolver";
 import { withClient } from "../../connection/connection";
 import { wantsJson, jsonLine, table, textLine, textLines } from "../../output/output-format";
-import { argToBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/arg-bytes";
 import { cancelCommand, deleteDeadCommand, rescheduleCommand, retryCommand } from "./change-jobs";
 import { findQueues } from "./find-queues";
 import { queueNamed, warnIfMissing } from "./named-queue";

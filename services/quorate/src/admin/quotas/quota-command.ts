@@ -5,7 +5,7 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { printCall } from "../../connection/printed-call";
 import { renderCounts } from "../../output/output-format";
 import { usageError } from "../../terminal/command-error";
-import { argToBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/arg-bytes";
 import { explainIfEtcd } from "../inspect/inspection-flags";
 import { LIMIT_FLAGS, parseLimits, ownerAndLogin, type LimitFlags } from "./quota-flags";
 import { renderQuotas } from "./quota-output";

@@ -20,7 +20,7 @@ import {
   nextFormerName,
   writeInPlaceIntent,
   type DataDirectoryHandle,
-} from "@quorate/member-folder";
+} from "@quorate/member-directory";
 import type { OpenRestorePoint } from "../restore/restore-point";
 import { RowProgress } from "../restore/row-progress";
 import { finishRecovery, failRecovery, type ExpectedOutcome } from "./finish-recovery";

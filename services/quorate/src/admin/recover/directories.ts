@@ -5,7 +5,7 @@ import type { S3Files } from "@quorate/backup";
 import { hasErrorCode } from "@quorate/base";
 import type { RecoveryDirectory } from "@quorate/lifecycle";
 import { defaultDirectories, ownerOf } from "@quorate/member";
-import { readAnchor, dataDirectoryHandle } from "@quorate/member-folder";
+import { readAnchor, dataDirectoryHandle } from "@quorate/member-directory";
 import { readSources } from "@quorate/raft-node";
 import { readableMember } from "../../connection/installation";
 import { becomeServiceUser } from "../../connection/service-user";

@@ -14,7 +14,7 @@ import {
 import { hideQuotedCredentials, messageOf, parseHexId, pushAll } from "@quorate/base";
 import { BACKUP, withDisplayName, type SurveyResponse } from "@quorate/lifecycle";
 import type { ClusterIdentity } from "@quorate/lineage";
-import { readAnchor, dataDirectoryHandle } from "@quorate/member-folder";
+import { readAnchor, dataDirectoryHandle } from "@quorate/member-directory";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";
 import { resolveStoreAddress } from "../../connection/s3-settings";

@@ -2,7 +2,7 @@ import { messageOf, parseHexId, pause } from "@quorate/base";
 import { lineageOf, OBSTACLE_TEXTS } from "@quorate/lifecycle";
 import { recoveryConfirmedAt } from "@quorate/lineage";
 import { applyRestoreIntent, readRestoreIntent, removeRestoreIntent } from "@quorate/member";
-import { readAnchor, readInPlaceIntent, removeInPlaceIntent, type DataDirectoryHandle } from "@quorate/member-folder";
+import { readAnchor, readInPlaceIntent, removeInPlaceIntent, type DataDirectoryHandle } from "@quorate/member-directory";
 import { recoverInPlace } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
 import { logLockHolder } from "./survey";

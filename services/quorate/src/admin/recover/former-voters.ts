@@ -1,4 +1,4 @@
-import { readAnchor, type DataDirectoryHandle } from "@quorate/member-folder";
+import { readAnchor, type DataDirectoryHandle } from "@quorate/member-directory";
 import { readExpectedVoters, writeExpectedVoters } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
 

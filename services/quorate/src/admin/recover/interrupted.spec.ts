@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { applyRestoreIntent, readRestoreIntent, stageRecovery, writeRestoreIntent, type RestoreRecoveryIntent } from "@quorate/member";
-import { readMember } from "@quorate/member-folder";
+import { readMember } from "@quorate/member-directory";
 import { openMemberCopy } from "@quorate/raft-node";
 import { openRestorePoint } from "../restore/restore-point";
 

@@ -9,7 +9,7 @@ import {
   type RecoveryStep,
   type Survey,
 } from "@quorate/lifecycle";
-import { dataDirectoryHandle } from "@quorate/member-folder";
+import { dataDirectoryHandle } from "@quorate/member-directory";
 import { RESTORED_REVISION_MAX, revisionAfterFailover } from "@quorate/restore";
 import { Command } from "commander";
 import type { ConnectionFlags } from "../../connection/cluster-address";

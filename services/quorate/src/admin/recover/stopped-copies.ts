@@ -9,7 +9,7 @@ import {
   readRecord,
   replacedNodeDirectories,
   listQuarantined,
-} from "@quorate/member-folder";
+} from "@quorate/member-directory";
 import { surveyFromCopy, openMemberCopy, readLastWriteTime, type StoppedMemberSurvey } from "@quorate/raft-node";
 
 /**

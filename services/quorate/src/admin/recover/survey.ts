@@ -16,7 +16,7 @@ import {
   type SurveyResponse,
 } from "@quorate/lifecycle";
 import { decodeRetiredCopy, RETIRED_COPY, lockHolder, memberLogin } from "@quorate/member";
-import { readAnchor, dataDirectoryHandle, hasActiveLog, LOG_DIRECTORY } from "@quorate/member-folder";
+import { readAnchor, dataDirectoryHandle, hasActiveLog, LOG_DIRECTORY } from "@quorate/member-directory";
 import { parseListenUrl, socketPathOf } from "@quorate/options";
 import { surveyFromStatus, requestSurvey } from "@quorate/raft-node";
 import { StorageFormatError, StorageFullError } from "@quorate/storage";

@@ -15,7 +15,7 @@ import {
   initialMemberId,
   parseInitialCluster,
   withInitialMemberIds,
-} from "@quorate/member-folder";
+} from "@quorate/member-directory";
 import { parseClusterName } from "@quorate/protocol";
 import { countOf } from "../../terminal/whole-number";
 import type { RestoreFlags } from "./restore-flags";

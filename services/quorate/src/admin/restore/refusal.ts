@@ -1,9 +1,9 @@
 /** Turns the restore planner's refusal into a message that has the command line for each alternative. */
 import { HistoryChoiceError, PointUnavailableError, requestForPlan, type RestorePlan } from "@quorate/backup";
 import { CommandError } from "../../terminal/command-error";
-import { rewriteCommandLine } from "../../terminal/repeated-command";
+import { rewriteCommandLine } from "../../terminal/rewrite-command-line";
 import { timeText } from "../../terminal/time-text";
-import { originalArgs } from "../../terminal/word-bytes";
+import { originalArgs } from "../../terminal/arg-bytes";
 import { historyTable } from "./history-table";
 import { withAbsoluteTimes } from "./time-flag";
 

@@ -4,7 +4,7 @@ import { printable, asError } from "@quorate/base";
 import { describeFileError } from "@quorate/options";
 import { restoreMembers } from "@quorate/raft-node";
 import { Command, Option } from "commander";
-import { checkRestoreTarget, fillDirectory, unfinishedRestores } from "@quorate/member-folder";
+import { checkRestoreTarget, fillDirectory, unfinishedRestores } from "@quorate/member-directory";
 import { CommandError } from "../../terminal/command-error";
 import { printWarning } from "../../output/print-warning";
 import { installedMember, type InstalledMember } from "../../connection/installation";

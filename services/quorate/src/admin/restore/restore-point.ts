@@ -19,7 +19,7 @@ import {
 import type { StateRestoreRequest } from "@quorate/restore";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { useS3Settings } from "../../connection/s3-settings";
-import { laterRevisionsWarning } from "./point-notes";
+import { laterRevisionsWarning } from "./point-warnings";
 import { explainedRefusal, withAsOf, withPointFlags, type CommandBuilder } from "./refusal";
 import { filterByCluster } from "./remembered-backups";
 import { parseRestoreTarget, type BackupChoice } from "./restore-flags";

@@ -1,5 +1,5 @@
 import { hexId } from "@quorate/base";
-import { bootstrapClusterId } from "@quorate/member-folder";
+import { bootstrapClusterId } from "@quorate/member-directory";
 
 /**
  * Returns the cluster id for a restore under the former name. With the same name and members, the derived id may be that of an earlier cluster. The backups of both would be in one directory, where only the id distinguishes them, and a chain could mix their data. The new id can't be random, because each member is restored on its own machine.

@@ -3,7 +3,7 @@ import { printable } from "@quorate/base";
 import { becomeUserOfEtcd, checkTakeover, parseMemberOptions, prepareTakeover } from "@quorate/member";
 import { ConfigurationError, failure, InformationRequest, ok, warning, type Finding } from "@quorate/options";
 import { Command } from "commander";
-import { StoredMemberError } from "@quorate/member-folder";
+import { StoredMemberError } from "@quorate/member-directory";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { parseRate } from "../../terminal/rate";
 import { interruptible } from "../../terminal/interruption";

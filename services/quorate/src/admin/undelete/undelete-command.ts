@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { clusterCommand, keyOptions } from "../../connection/cluster-command";
 import { usageError } from "../../terminal/command-error";
-import { argToBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/arg-bytes";
 import { isSnapshotFile } from "../past/snapshot";
 import { undo, type UndoFlags } from "./undo";
 import { CONFIRMATIONS } from "./undo-plan";

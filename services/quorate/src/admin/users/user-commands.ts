@@ -6,7 +6,7 @@ import { parseOutputFormat, textLine } from "../../output/output-format";
 import { renderNames, renderRole, renderUser, printChange } from "./auth-output";
 import { printCall, withHeader } from "../../connection/printed-call";
 import { withTerminal } from "../../terminal/prompt";
-import { argToBytes } from "../../terminal/word-bytes";
+import { argToBytes } from "../../terminal/arg-bytes";
 import { inputLines } from "../../client/standard-input";
 
 interface PasswordFlags extends OutputFlags {

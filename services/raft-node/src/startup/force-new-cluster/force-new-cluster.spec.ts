@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY } from "@quorate/member-folder";
+import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY } from "@quorate/member-directory";
 import { parseClusterName } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { SlottedAnchor, type AnchorRecord, type LogIdentity, type LogStorage } from "@quorate/storage";

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
 import { forceReplacesPeerUrls } from "@quorate/lifecycle";
-import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, changeRecord } from "@quorate/member-folder";
+import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, changeRecord } from "@quorate/member-directory";
 import { SlottedAnchor, StorageIdentityError, type LogIdentity, type LogStorage } from "@quorate/storage";
 import { votersOf } from "@quorate/quorum";
 import type { HardState } from "@quorate/raft";

@@ -2,7 +2,7 @@ import { rm } from "node:fs/promises";
 import { highestRevisionIn } from "@quorate/backup";
 import type { Flags, Identity, MemberRecord } from "@quorate/lifecycle";
 import { deriveLineageMark } from "@quorate/lineage";
-import { bootstrapClusterId } from "@quorate/member-folder";
+import { bootstrapClusterId } from "@quorate/member-directory";
 import type { Logger } from "@quorate/telemetry";
 import type { ParsedNodeOptions } from "../../options";
 import { openBackup, type BackupLocation } from "./open-backup";

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { copyFile, link, mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { compareLogEnds, type LogEnd, type RecentChanges } from "@quorate/lineage";
-import { readFence, LOG_DIRECTORY } from "@quorate/member-folder";
+import { readFence, LOG_DIRECTORY } from "@quorate/member-directory";
 import type { Entry, EntryId, LogIndex } from "@quorate/raft";
 import {
   STATE_COLUMNS,
@@ -24,7 +24,7 @@ import { decodeCommittedEntry } from "../../apply/committed-entries";
 import type { AppliedState } from "../../disk/applied-state";
 import { openAppliedState } from "../../disk/open-applied-state";
 import { lastLogPosition } from "../../log/log-end";
-import { ChunkReader } from "../../snapshots/chunk-rows";
+import { ChunkReader } from "../../snapshots/chunk-reader";
 import { hashRecentChanges } from "./recent-changes";
 
 /** The contents of a stopped member: its state, with every entry of its log applied. */

@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, RestoreTargetError } from "@quorate/member-folder";
+import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, RestoreTargetError } from "@quorate/member-directory";
 import type { LogIndex } from "@quorate/raft";
 import type { Command } from "@quorate/state-machine";
 import { SlottedAnchor } from "@quorate/storage";

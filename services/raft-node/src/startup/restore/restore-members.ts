@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { crc32, hexId, utf8 } from "@quorate/base";
 import { ACTIVE_RECORD, type MemberRecord } from "@quorate/lifecycle";
 import type { Origin } from "@quorate/lineage";
-import { writeRecord, markHalfRestored, markRestored, RestoreTargetError } from "@quorate/member-folder";
+import { writeRecord, markHalfRestored, markRestored, RestoreTargetError } from "@quorate/member-directory";
 import type { Configuration, MemberId } from "@quorate/raft";
 import { restoreState, type StateRestoreRequest } from "@quorate/restore";
 import { FIRST_TERM, type AppliedPosition } from "@quorate/state-machine";
-import { createLogAfterState } from "./log-behind-state";
+import { createLogAfterState } from "./log-after-state";
 
 /** A member of the new cluster. */
 export interface RestoredMember {

@@ -1,0 +1,60 @@
+import type { StartInput, MemberWithData } from "../inputs";
+import { wait, type Step } from "../step";
+import { startFirstRun } from "./first-run";
+import { queryMemberList, findOwnId, hasOwnUrls, hasEverStarted, healOrRefuse } from "./listed-member";
+import { joinRestoredCluster } from "./restored-cluster";
+
+/** The evidence that the cluster has run without this initial member's current data directory. */
+export interface EarlierRun {
+  /** True if this initial member was part of the cluster, and has lost its disk. False if that is unknown, and only the member list can show it. */
+  readonly hasLostData: boolean;
+  readonly copies: readonly MemberWithData[];
+  /** A running member could not say whether this one has lost its disk, because another process has responded under its id. */
+  readonly isResponseHidden?: boolean;
+}
+
+/** Decides for an empty initial member that finds its cluster running. */
+export function joinAsLateInitialMember(input: StartInput, memberId: bigint, earlierRun: EarlierRun): Step {
+  const { hasLostData, copies } = earlierRun;
+  const step =
+    (hasLostData ? undefined : joinRestoredCluster(input, memberId)) ??
+    (input.flags.isSeparateNode ? joinAsRaftNode : joinAsMember)(input, memberId, earlierRun);
+  return step ?? wait({ kind: "cluster-has-run", hasLostData, copies });
+}
+
+function joinAsMember(input: StartInput, memberId: bigint, { hasLostData, isResponseHidden }: EarlierRun): Step | undefined {
+  // An initial member that has lost its data never votes, even if the majority needs it.
+  const list = queryMemberList(
+    input,
+    (member) => !hasEverStarted(member) && (member.id === memberId ? !hasLostData : hasOwnUrls(input, member)),
+  );
+  if (list === undefined || "kind" in list) return list;
+  const initialMember = list.members.find(({ id }) => id === memberId);
+  // The initial member may have been removed and added again, which gave it a new id.
+  const self = initialMember ?? list.members.find((member) => hasOwnUrls(input, member));
+  if (self === undefined || hasEverStarted(self) || (initialMember !== undefined && hasLostData))
+    return healOrRefuse(input, self?.id);
+  if (initialMember !== undefined && isResponseHidden === true) return undefined;
+  // This initial member has never run, but it starts as a joining member. If two empty members started as initial members, they could elect one of
+  // themselves, although the third initial member has restored data.
+  return startFirstRun(input, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
+}
+
+/** Decides for a late initial member that is a separate raft-node. Its brokers don't let it request a confirmed member list. */
+function joinAsRaftNode(
+  input: StartInput,
+  memberId: bigint,
+  { hasLostData, copies }: EarlierRun,
+): Step | undefined {
+  const { notices = [], initialMembers = [] } = input.responses;
+  const hasLeader =
+    notices.some(({ leader }) => leader !== undefined) || copies.some(({ copy }) => copy?.hasLeader);
+  if (!hasLeader) return undefined;
+  if (hasLostData || input.flags.explicitIds !== undefined) return healOrRefuse(input, memberId);
+  // No agreement names this initial member, so it may have been left out, or removed and added again. But an initial member that runs and was slow to
+  // answer may know that this directory is the agreed one.
+  const isResponseLate = initialMembers.some(
+    ({ id, response }) => response === undefined && notices.some(({ sender }) => sender === id),
+  );
+  return isResponseLate ? undefined : findOwnId(input, memberId);
+}

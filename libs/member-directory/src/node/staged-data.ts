@@ -1,0 +1,24 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start */
+import { existsSync, readdirSync, renameSync, rmdirSync } from "node:fs";
+import { join } from "node:path";
+import { syncDirectory } from "@quorate/files";
+import { moveInto } from "./numbered-directories";
+
+/** Holds the data of `--initial-backup` while they are restored. */
+export const STAGED_DATA_DIRECTORY = "initial-backup.new";
+/** The name of the staging directory once its data are complete. */
+const COMPLETE_DIRECTORY = "initial-backup.done";
+
+/** Moves the staged data into the raft-node's directory. That may be the root of a volume, which no rename can replace. So the files move one by one, and after a crash a second call finishes the work. */
+export function installStagedData(dataDir: string): void {
+  const completeDirectory = join(dataDir, COMPLETE_DIRECTORY);
+  if (!existsSync(completeDirectory)) renameSync(join(dataDir, STAGED_DATA_DIRECTORY), completeDirectory);
+  syncDirectory(dataDir);
+  moveInto(dataDir, completeDirectory, readdirSync(completeDirectory));
+  rmdirSync(completeDirectory);
+  syncDirectory(dataDir);
+}
+
+export function isInstallingStagedData(dataDir: string): boolean {
+  return existsSync(join(dataDir, COMPLETE_DIRECTORY));
+}

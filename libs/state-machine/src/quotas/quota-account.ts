@@ -1,0 +1,151 @@
+import { afterPrefix, compareBytes, copyBytes, EMPTY_BYTES, decodeUtf8 } from "@quorate/base";
+import type { LeaseId } from "@quorate/lease";
+import { liveKeyValueBytes, type ReadView, type Revision } from "@quorate/mvcc";
+import { HistoryHistogram } from "./history-histogram";
+import { DELETION_TIMESTAMP_BYTES, LAST_STATUS_BYTES } from "./kubernetes-objects";
+import {
+  VERSION_OVERHEAD_BYTES,
+  type Quota,
+  type QuotaDefinition,
+  type QuotaExceededError,
+  type QuotaLimits,
+} from "./quota";
+
+/** How a request would change the usage of a prefix. */
+export interface UsageDelta {
+  bytes: number;
+  keys: number;
+  /** Bytes of the keys and values that it puts. */
+  written: number;
+}
+
+/** Opening an iterator takes about as long as reading this many rows. */
+const SEEK_ROWS = 10;
+/** The key bytes that count as one more row of work. Values don't count, because large ones are not read. */
+const KEY_BYTES_PER_ROW = 1024;
+
+/** The quota of one prefix or user, with its current usage. */
+export class QuotaAccount {
+  bytes = 0;
+  keys = 0;
+  /** The peak size of the prefix, measured as the history that deleting all its keys would create. */
+  peakBytes = 0;
+  /** How much the prefix has grown while it was above its limit of bytes. */
+  overdraft = 0;
+  readonly history = new HistoryHistogram();
+  /** The first key that `bytes` and `keys` don't include yet. `undefined` means that all keys are counted. */
+  firstUncountedKey: Uint8Array | undefined;
+  /** The leases that count against this quota. Only a user with a lease limit has them. */
+  leases: Set<LeaseId> | undefined;
+
+  /** @param name The prefix, or the name of the user. */
+  constructor(
+    readonly kind: "prefix" | "user",
+    readonly name: Uint8Array,
+    public limits: QuotaLimits,
+  ) {}
+
+  get definition(): QuotaDefinition {
+    const { kind, name, limits } = this;
+    return kind === "prefix"
+      ? { prefix: name, user: "", limits }
+      : { prefix: EMPTY_BYTES, user: decodeUtf8(name), limits };
+  }
+
+  toQuota(compactRevision: Revision): Quota {
+    const { bytes, keys, history, leases, firstUncountedKey: uncounted } = this;
+    const historyBytes = history.bytesAfter(compactRevision);
+    const use = { bytes, keys, historyBytes, leases: leases?.size ?? 0, counting: uncounted !== undefined };
+    return { ...this.definition, use };
+  }
+
+  /**
+   * Updates the usage after a put or delete.
+   *
+   * @param before The bytes of the key and its value before the change; 0 if the key didn't exist.
+   * @param after The same after the change.
+   */
+  recordResize(key: Uint8Array, before: number, after: number): void {
+    if (this.firstUncountedKey !== undefined && compareBytes(key, this.firstUncountedKey) >= 0) return;
+    this.#add(after - before, Math.sign(after) - Math.sign(before));
+    const excess = this.bytes - (this.limits.bytes ?? Infinity);
+    this.overdraft = Math.max(0, Math.min(this.overdraft + after - before, excess));
+  }
+
+  /** Resets the counts of a prefix, so that `count` begins again. */
+  resetCounts(): void {
+    this.overdraft = 0;
+    this.keys = 0;
+    this.bytes = 0;
+    this.firstUncountedKey = this.name;
+  }
+
+  /**
+   * Counts the next keys of the prefix. Where it stops depends only on the keys, so all members stop alike.
+   *
+   * @returns The work in rows, at least 1.
+   */
+  count(view: ReadView, rowsMax: number): number {
+    using rows = view.scan("latest", this.firstUncountedKey!, afterPrefix(this.name));
+    let work = SEEK_ROWS;
+    let row = rows.next();
+    for (; row !== undefined && work < SEEK_ROWS + rowsMax; row = rows.next()) {
+      this.#add(liveKeyValueBytes(row.key, row.value), 1);
+      work += 1 + Math.floor(row.key.length / KEY_BYTES_PER_ROW);
+    }
+    this.firstUncountedKey = row && copyBytes(row.key);
+    return work;
+  }
+
+  /**
+   * Checks a request that puts keys into the prefix against the limits, and returns the error if it exceeds one.
+   *
+   * @param updatesObject Whether the request only updates one Kubernetes object.
+   */
+  checkLimits(
+    growth: UsageDelta,
+    compactRevision: Revision,
+    updatesObject = false,
+  ): QuotaExceededError | undefined {
+    const { bytes = Infinity, keys = Infinity, historyBytes } = this.limits;
+    const exceedsBytes = growth.bytes > 0 && this.bytes + growth.bytes > bytes;
+    if (exceedsBytes && !(updatesObject && this.#mayOverdraw(growth.bytes)))
+      return this.exceededError("bytes", this.bytes, growth.bytes);
+    if (growth.keys > 0 && this.keys + growth.keys > keys)
+      return this.exceededError("keys", this.keys, growth.keys);
+    if (historyBytes === undefined) return undefined;
+    const history = this.history.bytesAfter(compactRevision);
+    if (history < historyBytes) return undefined;
+    // Writes that shrink the prefix are allowed. But a loop that takes one byte off a large value could fill the store with history. So, far above the limit, a write must free as much as it puts.
+    const isFarAbove = history >= 2 * historyBytes + 4 * this.peakBytes;
+    const shrinks = -growth.bytes >= (isFarAbove ? growth.written : 1);
+    const mayMarkDeletion =
+      updatesObject && growth.bytes > 0 && growth.bytes <= DELETION_TIMESTAMP_BYTES && !isFarAbove;
+    return shrinks || mayMarkDeletion ? undefined : this.exceededError("historyBytes", history, growth.written);
+  }
+
+  exceededError(name: QuotaExceededError["name"], use: number, added: number): QuotaExceededError {
+    const { prefix, user } = this.definition;
+    return { code: "quota-exceeded", prefix, user, name, limit: this.limits[name]!, use, added };
+  }
+
+  /** Returns the compact revision that would bring the history down to half of its limit, or `undefined` while less than three quarters of the limit are used. */
+  suggestCompactRevision(compactRevision: Revision): Revision | undefined {
+    const { historyBytes } = this.limits;
+    if (historyBytes === undefined || this.history.bytesAfter(compactRevision) < 0.75 * historyBytes)
+      return undefined;
+    return this.history.revisionLeaving(historyBytes / 2);
+  }
+
+  /** Whether an update of a Kubernetes object may exceed the byte limit. Half of the allowed overdraft is reserved for updates that set a deletion timestamp, so that other updates can't use it up. */
+  #mayOverdraw(bytes: number): boolean {
+    const overdraftMax = (this.bytes - this.overdraft) / (bytes <= DELETION_TIMESTAMP_BYTES ? 4 : 8);
+    return bytes <= LAST_STATUS_BYTES && this.overdraft + bytes <= overdraftMax;
+  }
+
+  #add(bytes: number, keys: number): void {
+    this.bytes += bytes;
+    this.keys += keys;
+    this.peakBytes = Math.max(this.peakBytes, this.bytes + VERSION_OVERHEAD_BYTES * this.keys);
+  }
+}

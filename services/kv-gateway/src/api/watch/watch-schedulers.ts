@@ -1,0 +1,42 @@
+import type { Scheduler } from "@quorate/base";
+import { FairScheduler } from "@quorate/fair";
+import type { FlowKey } from "@quorate/protocol";
+import type { WatchItem } from "@quorate/watch";
+import type { CancelableWait } from "./ordered-steps";
+
+/** The work, in bytes, that each scheduler does in one turn of the event loop. A put needs several turns, so each must be short. */
+const COST_PER_TURN = { requests: 128 * 1024, deliveries: 256 * 1024 };
+/** The cost of a delivery, and of each response that is encoded for it, besides the events. */
+const ENCODING_COST = 1024;
+/** The cost of copying an encoded response for a watcher, besides the events. */
+const COPY_COST = 64;
+/** The memory limit for the requests that wait in the scheduler. Deliveries need no such limit, because each stream has a window. */
+const WAITING_REQUEST_BYTES_MAX = 4 * 1024 * 1024;
+
+/** The fair schedulers that share the thread among clients: one for creating watchers, and one for delivering events. */
+export type WatchSchedulers = Readonly<Record<"requests" | "deliveries", FairScheduler>>;
+
+export function createWatchSchedulers(scheduler: Scheduler): WatchSchedulers {
+  return {
+    requests: new FairScheduler(
+      { costPerTurn: COST_PER_TURN.requests, waitingCostMax: WAITING_REQUEST_BYTES_MAX },
+      scheduler,
+    ),
+    deliveries: new FairScheduler({ costPerTurn: COST_PER_TURN.deliveries }, scheduler),
+  };
+}
+
+export function waitForScheduler(scheduler: FairScheduler, flow: FlowKey, cost: number): CancelableWait {
+  return (run) => scheduler.add(flow, { cost, run });
+}
+
+/** Returns the cost of writing the items to a client. */
+export function costOfItems(items: readonly WatchItem[]): number {
+  let cost = ENCODING_COST;
+  for (const item of items) {
+    if (item.kind !== "events") continue;
+    cost +=
+      ENCODING_COST + item.watchers.length * item.events.reduce((sum, { length }) => sum + length, COPY_COST);
+  }
+  return cost;
+}

@@ -1,0 +1,57 @@
+import { utf8 } from "@quorate/base";
+import type { InitialMemberResponse } from "@quorate/lifecycle";
+import { ID, jsonWithIds } from "@quorate/storage";
+import * as z from "zod";
+import { AGREEMENT } from "@quorate/member-folder";
+import { tryParseJsonMessage } from "../messages/parse-json-message";
+
+/** The query that an initial member sends to the others during bootstrap. */
+export const BOOTSTRAP_QUERY = z.object({ asker: ID, hasBegun: z.boolean() });
+const COPY_SUMMARY = z.object({
+  clusterId: ID,
+  mark: z.number().optional(),
+  hasLeader: z.boolean(),
+  revision: z.number(),
+  lastIndex: z.number(),
+  appliedIndex: z.number(),
+});
+const BOOTSTRAP_RESPONSE = z.discriminatedUnion("state", [
+  z.object({
+    state: z.literal("empty"),
+    directoryId: z.string(),
+    without: z.array(ID).default([]),
+    hasInitialBackup: z.boolean().optional(),
+    awaitsTarget: z.boolean().optional(),
+  }),
+  AGREEMENT.partial().extend({ state: z.literal("begun"), copy: COPY_SUMMARY.optional() }),
+]);
+
+export function encodeBootstrapResponse(response: InitialMemberResponse): Uint8Array {
+  const fields =
+    response.kind === "empty"
+      ? {
+          directoryId: response.directoryId,
+          without: response.without,
+          hasInitialBackup: response.hasInitialBackup,
+          awaitsTarget: response.awaitsTarget,
+        }
+      : { ...response.agreement, copy: response.copy };
+  return utf8(jsonWithIds({ state: response.kind, ...fields }));
+}
+
+/** @returns `undefined` if the response is malformed. */
+export function decodeBootstrapResponse(payload: Uint8Array): InitialMemberResponse | undefined {
+  const parsed = tryParseJsonMessage(payload, BOOTSTRAP_RESPONSE);
+  if (parsed === undefined) return undefined;
+  const { hasInitialBackup } = parsed;
+  if (parsed.state === "empty") {
+    const { directoryId, without, awaitsTarget } = parsed;
+    return { kind: "empty", directoryId, without, hasInitialBackup, awaitsTarget };
+  }
+  const { clusterId, directories = new Map<bigint, string>(), copy } = parsed;
+  return {
+    kind: "begun",
+    agreement: clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup },
+    copy,
+  };
+}

@@ -1,0 +1,79 @@
+import type { Clock, Timer } from "@quorate/base";
+import type { QueriedInitialMember, InitialMemberResponse } from "@quorate/lifecycle";
+import type { Subscription, Transport } from "@quorate/transport";
+import type { Subjects } from "@quorate/wire";
+import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/bootstrap-subject";
+import { decodeBootstrapResponse, encodeBootstrapResponse, BOOTSTRAP_QUERY } from "./bootstrap-messages";
+
+export interface BootstrapPeersOptions {
+  readonly self: bigint;
+  /** Returns the initial members to ask now. */
+  readonly others: () => readonly { readonly id: bigint; readonly name: string }[];
+  /** Returns this initial member's current response to bootstrap queries. */
+  readonly currentResponse: () => InitialMemberResponse;
+}
+
+const RESPONSE_TIMEOUT_MS = 500;
+const PAUSE_MS = 300;
+
+/** Exchanges bootstrap queries with the other initial members, over the broker. It answers their queries from its creation on. */
+export class BootstrapPeers implements Disposable {
+  readonly #subscription: Subscription;
+  /** The kind of the last response of each initial member. */
+  readonly #lastStates = new Map<bigint, InitialMemberResponse["kind"] | undefined>();
+  #hasPeerChanged = false;
+  #pause: { readonly timer: Timer; readonly end: () => void } | undefined;
+
+  constructor(
+    private readonly options: BootstrapPeersOptions,
+    private readonly dependencies: {
+      readonly transport: Transport;
+      readonly subjects: Subjects;
+      readonly clock: Clock;
+    },
+  ) {
+    this.#subscription = serveBootstrapSubject(
+      dependencies,
+      options.self,
+      ["founders", BOOTSTRAP_QUERY],
+      (question, respond) => {
+        respond(encodeBootstrapResponse(options.currentResponse()));
+        const kind = question.hasBegun ? "begun" : "empty";
+        if (this.#lastStates.get(question.asker) === kind) return;
+        this.#lastStates.set(question.asker, kind);
+        this.#hasPeerChanged = true;
+        this.#pause?.end();
+      },
+    );
+  }
+
+  /** Asks all other initial members at once, and waits for half a second at most. */
+  async queryAll(): Promise<QueriedInitialMember[]> {
+    this.#hasPeerChanged = false;
+    return Promise.all(this.options.others().map((other) => this.#queryMember(other)));
+  }
+
+  /** Waits briefly before the next query. It returns early when another initial member appears or begins the bootstrap. */
+  async pause(): Promise<void> {
+    if (this.#hasPeerChanged) return;
+    await new Promise<void>((resolve) => {
+      const end = (): void => {
+        this.#pause?.timer.cancel();
+        this.#pause = undefined;
+        resolve();
+      };
+      this.#pause = { timer: this.dependencies.clock.setTimer(PAUSE_MS, end), end };
+    });
+  }
+
+  [Symbol.dispose](): void {
+    this.#subscription.unsubscribe();
+  }
+
+  async #queryMember({ id, name }: { readonly id: bigint; readonly name: string }): Promise<QueriedInitialMember> {
+    const question = { asker: this.options.self, hasBegun: this.options.currentResponse().kind === "begun" };
+    const response = await requestOnBootstrapSubject(this.dependencies, id, question, decodeBootstrapResponse, RESPONSE_TIMEOUT_MS);
+    this.#lastStates.set(id, response?.kind);
+    return { id, name, response };
+  }
+}

@@ -1,0 +1,80 @@
+import type { Actor, ActorRef, Clock } from "@quorate/base";
+import { hasOfferRequest } from "@quorate/protocol";
+import type { MemberId } from "@quorate/raft";
+import { isUnfinished, loadPosition, StateMachine, type StateView } from "@quorate/state-machine";
+import { decodeReadRequest, ResponseEncoder } from "@quorate/wire";
+import { ResultEncoder } from "./result-encoder";
+import type { ResponseFailedReport, ApplierMessage, ApplierReport } from "../messages/applier-messages";
+import { ReadExecutor, type ReadExecutorOptions } from "./read-executor";
+
+export type ReaderMessage = Extract<ApplierMessage, { kind: "read" }>;
+export type ReaderReport = Extract<ApplierReport, { kind: "read-answer" }>;
+
+export interface ReaderOptions extends ReadExecutorOptions {
+  readonly clusterId: bigint;
+  readonly memberId: MemberId;
+}
+
+export interface ReaderDependencies {
+  /** Calls `work` with the applied state. Returns `undefined` if the state is closed. */
+  readonly read: <Result>(work: (view: StateView) => Result) => Result | undefined;
+  readonly reports: ActorRef<ReaderReport>;
+  readonly clock: Clock;
+}
+
+/** A read starts again if entries were applied meanwhile. After this many attempts the applier is clearly not stuck. */
+const ATTEMPTS_MAX = 3;
+/** The reader's state machine has no cache, because it is created again for each read. */
+const WITHOUT_CACHE = { cacheBytesMax: 0, storedBytes: 0 };
+
+/**
+ * Answers reads while the applier is busy with a large entry, from the state before that entry. The applier gets every
+ * read too, so the reader may ignore a read that it can't answer.
+ */
+export class ReaderActor implements Actor<ReaderMessage> {
+  readonly #encoder: ResultEncoder;
+
+  constructor(
+    private readonly options: ReaderOptions,
+    private readonly dependencies: ReaderDependencies,
+  ) {
+    this.#encoder = new ResultEncoder(new ResponseEncoder(options));
+  }
+
+  receive(message: ReaderMessage): void {
+    // Transactions and lease lists have no budget. They could keep the state open for too long.
+    const { reads, inParts } = decodeReadRequest(message.request);
+    if (reads.some(({ kind }) => kind !== "slice" && kind !== "lease-access")) return;
+    if (inParts === true) return; // only the applier sends parts
+    if (reads.some(({ bytes }) => hasOfferRequest(bytes))) return; // only the applier knows the offers of jobs
+    const readsLeases = reads.some(({ kind }) => kind === "lease-access");
+    const report = this.dependencies.read((view) => this.#respond(view, message, readsLeases));
+    if (report !== undefined) this.dependencies.reports.tell(report);
+  }
+
+  turnEnded(): void {}
+
+  #respond(view: StateView, message: ReaderMessage, readsLeases: boolean): ReaderReport | undefined {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
+      const stateMachine = new StateMachine(WITHOUT_CACHE, { view });
+      const { index } = stateMachine.position;
+      if (index < message.minIndex) return undefined;
+      // Leases have no history, so they can't be read while an entry that takes several steps is partly applied.
+      if (stateMachine.isUnfinished && readsLeases) return undefined;
+      const reports: (ReaderReport | ResponseFailedReport)[] = [];
+      const executor = new ReadExecutor(this.options, {
+        state: { stateMachine },
+        encoder: this.#encoder,
+        reports: { tell: (report) => void reports.push(report) },
+        clock: this.dependencies.clock,
+      });
+      executor.respond(message);
+      executor.pause(); // the applier answers a sorted range that takes several steps
+      // The engine shows the newest version of each row, so the rows are consistent only if nothing was applied meanwhile. The marker of an unfinished entry is read before the position, because the batch that removes the marker also changes the position.
+      if (isUnfinished(view) !== stateMachine.isUnfinished || loadPosition(view).index !== index) continue;
+      const [report] = reports;
+      return report?.kind === "read-answer" ? report : undefined;
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,285 @@
+import { hexId, messageOf, type ActorRef, type Clock } from "@quorate/base";
+import type { Lag } from "@quorate/inspection";
+import { createSourceIntent, type MemberRecord, type RecoveryIntent } from "@quorate/lifecycle";
+import { isSameCluster, type Lineage } from "@quorate/lineage";
+import type { MemberId } from "@quorate/raft";
+import {
+  revisionAfterFailover,
+  standbysOf,
+  type AppliedPosition,
+  type Membership,
+} from "@quorate/state-machine";
+import { ID } from "@quorate/storage";
+import type { Subscription, Transport } from "@quorate/transport";
+import {
+  encodeSiteResult,
+  type SiteChangeRequest,
+  type SitePlan,
+  type SiteRefusal,
+  type Subjects,
+} from "@quorate/wire";
+import * as z from "zod";
+import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/bootstrap-subject";
+import { encodeResults, encodeRefusalResponse } from "../messages/node-responses";
+import { ownMembershipChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
+import { planFailover } from "./failover-rules";
+import { hasStandbys, planSwitch, type SiteReport } from "./site-rules";
+import { StandbyLag } from "./standby-lag";
+
+export interface SiteRequestHandlerDependencies {
+  readonly transport: Transport;
+  readonly subjects: Subjects;
+  readonly raft: ActorRef<RaftMessage>;
+  readonly view: () => NodeView;
+  readonly clock: Clock;
+  /** The membership in the applied state at the start. */
+  readonly membership: Membership;
+  /** Whether this member has intact data, and can apply entries. */
+  readonly isWorking: () => boolean;
+  /** Returns the milliseconds since 1970. */
+  readonly wallClock: () => number;
+  /** Returns when the leader wrote this member's newest revision. See `SiteReport`. */
+  readonly writtenAt: () => number | undefined;
+  /** What this member needs to take part in a failover. Default: it can't be the source of one. */
+  readonly failover?: {
+    randomClusterId(): bigint;
+    record(): Pick<MemberRecord, "proposedFailovers" | "splitBrain">;
+    /** Stores the cluster ids of the proposed failovers in the member's record. */
+    storeProposals(proposals: readonly bigint[]): Promise<void>;
+    /** Stores the recovery intent, and lets this member restart soon. */
+    begin(intent: RecoveryIntent): Promise<void>;
+  };
+}
+
+const MEMBER_ID = ID.transform((id) => id as MemberId);
+
+/** The schema of a site request between members. It is JSON on the bootstrap subject, where only members may publish. */
+const SITE_QUERY = z.object({
+  kind: z.literal("site"),
+  cluster: z.object({ clusterId: ID, mark: z.number().optional() }),
+  /** Asks the receiver to record a failover before it begins. Its source is unreachable while it restarts, and may die there. Nobody else then knows whether the new cluster exists, so the next failover must replace that one too. `seen` has the proposals that the sender knows of. The receiver refuses if it has recorded another one since, so two operators at once don't make two clusters. */
+  proposed: z.object({ source: MEMBER_ID, clusterId: ID, seen: z.array(ID).optional() }).optional(),
+  /** Tells the source to begin, once all members have recorded the proposal. See `FailoverPlan` for `sites`. */
+  begin: z.object({ abandoned: z.array(ID), sites: z.array(z.string()).readonly().optional() }).optional(),
+});
+
+const SITE_RESPONSE = z.object({
+  id: MEMBER_ID,
+  last: z.object({ term: z.number(), index: z.number() }),
+  applied: z.number(),
+  revision: z.number(),
+  isSound: z.boolean(),
+  hasLeader: z.boolean(),
+  isAwaiting: z.boolean().optional(),
+  writtenAt: z.number().optional(),
+  /** The source of the proposed failover, once this member has recorded the proposal. */
+  source: MEMBER_ID.optional(),
+  /** An id for the cluster that this member would begin. */
+  offer: ID.optional(),
+  abandoned: z.array(ID).readonly().optional(),
+  /** The new cluster id, from a source that has begun. */
+  begun: ID.optional(),
+  failure: z.string().optional(),
+});
+
+type SiteQuery = z.infer<typeof SITE_QUERY>;
+type SiteResponse = z.infer<typeof SITE_RESPONSE>;
+
+/** How long to wait for a member's response. The members of a lost site take all of it, until the brokers have noticed the loss. */
+const RESPONSE_TIMEOUT_MS = 1000;
+/** How long to wait for the source to begin the failover. It syncs its recovery intent first. */
+const BEGIN_TIMEOUT_MS = 3000;
+/** The most proposed failovers that a member records, because a lineage can't name more. A cluster that is not named keeps its writes until an operator decides. */
+const PROPOSALS_MAX = 2;
+/** The most that a standby may lag for a switch to go ahead. */
+const LAG_MS_MAX = 1000;
+
+/** Carries out an operator's switch or failover by their rules, answers the other members about them, and knows the lag of the standbys. */
+export class SiteRequestHandler {
+  #lag = new StandbyLag();
+  #membership: Membership;
+  #subscription: Subscription | undefined;
+  #offeredClusterId: bigint | undefined;
+  #failoverStart: Promise<bigint> | undefined;
+
+  constructor(
+    private readonly lineage: Lineage,
+    private readonly dependencies: SiteRequestHandlerDependencies,
+  ) {
+    this.#membership = dependencies.membership;
+  }
+
+  /** The name and lag of each standby, by its id in hexadecimal. Only a leader knows them. The lag is unknown until a standby has acknowledged an entry to it. */
+  get standbys(): Record<string, { readonly name: string; readonly lag?: Lag | undefined }> {
+    const { view, clock } = this.dependencies;
+    const { peers } = view().raft;
+    return Object.fromEntries(
+      standbysOf(this.#membership).flatMap(({ id, name }) => {
+        const peer = peers.find(({ member }) => member === id);
+        if (peer === undefined) return [];
+        return [
+          [hexId(id), { name, lag: peer.match > 0 ? this.#lag.measure(peer.match, clock.now()) : undefined }],
+        ];
+      }),
+    );
+  }
+
+  open(): void {
+    const { view } = this.dependencies;
+    const self = view().raft.memberId;
+    this.#subscription = serveBootstrapSubject(this.dependencies, self, ["sites", SITE_QUERY], (query, respond) => {
+      if (isSameCluster(query.cluster, this.lineage)) void this.#respondToQuery(query).then(respond);
+    });
+    this.applied(view().position);
+  }
+
+  close(): void {
+    this.#subscription?.unsubscribe();
+  }
+
+  membershipApplied(membership: Membership): void {
+    // The revision jump of a failover must not count as lag.
+    if (membership.clusterId !== this.#membership.clusterId) this.#lag = new StandbyLag();
+    this.#membership = membership;
+  }
+
+  applied({ index, revision }: AppliedPosition): void {
+    if (this.hasStandbys) this.#lag.applied({ index, revision, at: this.dependencies.clock.now() });
+  }
+
+  /**
+   * Performs a switch or a failover.
+   *
+   * @returns The response for the gateway.
+   */
+  async handle(request: SiteChangeRequest): Promise<Uint8Array> {
+    return request.isFailover ? encodeResponse(await this.#failOver(request)) : await this.#switch(request);
+  }
+
+  get hasStandbys(): boolean {
+    return hasStandbys(this.#membership);
+  }
+
+  async #switch({ site, dryRun }: SiteChangeRequest): Promise<Uint8Array> {
+    const { view, clock, raft } = this.dependencies;
+    if (view().raft.role !== "leader") return encodeRefusalResponse("not-leader", view().raft);
+    const recentIndex = this.#lag.indexAt(clock.now() - LAG_MS_MAX);
+    const plan = planSwitch(site, await this.#survey(), recentIndex);
+    if ("refusal" in plan || plan.change === undefined || dryRun) return encodeResponse(plan);
+    const { change } = plan;
+    return await new Promise((resolve) =>
+      raft.tell(
+        ownMembershipChange(change, (isApplied, response) =>
+          resolve(isApplied ? encodeResponse(plan) : Uint8Array.from(response)),
+        ),
+      ),
+    );
+  }
+
+  async #failOver(request: SiteChangeRequest): Promise<SitePlan | SiteRefusal> {
+    const { failover, wallClock } = this.dependencies;
+    if (failover?.record().splitBrain.state === "fenced")
+      return {
+        refusal:
+          "this side of a split brain has stopped serving. `quorate doctor` gives the command that keeps a side",
+      };
+    const survey = await this.#survey();
+    const plan = planFailover(request, survey, wallClock());
+    if ("refusal" in plan || request.dryRun) return plan;
+    const { id: source, offer: clusterId = 0n } = survey.reports.find(({ id }) => id === plan.sourceId)!;
+    const knownProposals = new Set(survey.reports.flatMap((report) => report.abandoned ?? []));
+    const abandoned = [...knownProposals].filter((id) => id !== clusterId);
+    const proposed = { source, clusterId, seen: abandoned };
+    const responses = await Promise.all(survey.reports.map(({ id }) => this.#queryMember(id, { proposed })));
+    if (responses.some((response) => response?.source !== source))
+      return {
+        refusal:
+          "a member has stopped, has found a leader, or takes part in another failover. Look at `quorate status`, and try again",
+      };
+    const response = await this.#queryMember(source, { proposed, begin: { abandoned, sites: plan.sites } }, BEGIN_TIMEOUT_MS);
+    if (response?.begun !== undefined) return { ...plan, clusterId: response.begun };
+    return {
+      refusal:
+        response === undefined
+          ? "the chosen member has not answered, and may have begun the failover. Run the command again: that is safe"
+          : `the chosen member can't begin: ${response.failure ?? "it has found a leader"}`,
+    };
+  }
+
+  async #survey(): Promise<{ readonly membership: Membership; readonly reports: readonly SiteResponse[] }> {
+    const responses = await Promise.all(this.#membership.members.map(({ id }) => this.#queryMember(id, {})));
+    return { membership: this.#membership, reports: responses.filter((response) => response !== undefined) };
+  }
+
+  async #queryMember(
+    member: MemberId,
+    fields: Pick<SiteQuery, "proposed" | "begin">,
+    withinMs = RESPONSE_TIMEOUT_MS,
+  ): Promise<SiteResponse | undefined> {
+    const { clusterId, mark } = this.lineage;
+    const query: SiteQuery = { kind: "site", cluster: { clusterId, mark }, ...fields };
+    if (member === this.dependencies.view().raft.memberId) return await this.#respondToQuery(query);
+    return await requestOnBootstrapSubject(this.dependencies, member, query, SITE_RESPONSE, withinMs);
+  }
+
+  async #respondToQuery({ proposed, begin }: SiteQuery): Promise<SiteResponse> {
+    const { failover } = this.dependencies;
+    const report = this.#buildReport();
+    if (proposed === undefined) return { ...report, offer: (this.#offeredClusterId ??= failover?.randomClusterId()) };
+    const { source, clusterId, seen } = proposed;
+    const others = (report.abandoned ?? []).filter((id) => id !== clusterId);
+    if (report.hasLeader || others.some((id) => seen?.includes(id) === false)) return report;
+    try {
+      if (begin === undefined) await failover?.storeProposals([clusterId, ...others].slice(0, PROPOSALS_MAX));
+      else
+        this.#failoverStart ??= failover?.begin(this.#createRecoveryIntent(clusterId, begin, report)).then(() => clusterId);
+      return { ...report, source, begun: await this.#failoverStart };
+    } catch (error) {
+      // A member that can't store the proposal must not keep the others from failing over.
+      this.#failoverStart = undefined;
+      return { ...report, source, failure: messageOf(error) };
+    }
+  }
+
+  #createRecoveryIntent(
+    clusterId: bigint,
+    { abandoned, sites }: NonNullable<SiteQuery["begin"]>,
+    { last, revision }: SiteReport,
+  ): RecoveryIntent {
+    const at = this.dependencies.wallClock();
+    // This member may lack the entry of the last recovery, whose revisions clients have seen.
+    const newest = Math.max(revision, this.lineage.ancestors[0]?.nextRevision ?? 0);
+    return createSourceIntent({
+      clusterId,
+      confirmedAt: at,
+      sites,
+      isFailover: true,
+      source: this.lineage,
+      fork: { term: last.term, index: last.index, revision },
+      others: abandoned.map((id) => ({ clusterId: id, ancestors: [] })),
+      revision: revisionAfterFailover(newest, at),
+    });
+  }
+
+  #buildReport(): SiteReport {
+    const { view, isWorking, writtenAt, failover } = this.dependencies;
+    const { raft, position, condition } = view();
+    const { memberId: id, last, leader } = raft;
+    const isAlarmed = condition.alarms.some(({ type, memberId }) => type === "corrupt" && memberId === id);
+    return {
+      id,
+      last,
+      applied: position.index,
+      revision: position.revision,
+      isSound: isWorking() && !isAlarmed,
+      hasLeader: leader !== undefined,
+      isAwaiting: raft.repairUntil !== undefined,
+      writtenAt: writtenAt(),
+      abandoned: failover?.record().proposedFailovers,
+    };
+  }
+}
+
+function encodeResponse(result: SitePlan | SiteRefusal): Uint8Array {
+  return encodeResults([{ ok: true, bytes: encodeSiteResult(result) }]);
+}

@@ -1,0 +1,164 @@
+import type { ActorRef } from "@quorate/base";
+import type { SpaceFacts } from "@quorate/inspection";
+import type { AppliedPosition, StoreCondition } from "@quorate/state-machine";
+import type { ApplierMessage, CompactionReport } from "../messages/applier-messages";
+import type { RaftMessage } from "../messages/raft-messages";
+import type { AutoCompaction } from "./auto-compaction";
+import { SpaceCompactor, type SpaceCompactorDependencies } from "./space-compactor";
+import type { StoreSize } from "./history-samples";
+import { SpaceForecast } from "./space-forecast";
+import { SpaceLog } from "./space-log";
+import { HotPrefixSampler } from "./hot-prefix-sampler";
+import { encodeRefusalResponse } from "../messages/node-responses";
+
+interface StoreState {
+  readonly position: AppliedPosition;
+  readonly condition: StoreCondition;
+}
+
+/** A store can fill between two ticks. So it is also checked after a change by this fraction of the quota. */
+const CHECK_EVERY_FRACTION = 0.01;
+/** Without automatic compaction, the status says for this long after a compaction that clients compact the store. */
+const CLIENT_COMPACTION_MS = 3_600_000;
+
+/** Follows the size of the store: warns before it is full, and keeps its history within the quota in the mode "space". */
+export class SpaceMonitor {
+  readonly #compactor: SpaceCompactor | undefined;
+  readonly #forecast: SpaceForecast;
+  readonly #prefix: HotPrefixSampler;
+  readonly #log: SpaceLog;
+  #storedBytes: number;
+  #bytesAtLastCheck = 0;
+  #compactedAt: number;
+
+  constructor(
+    private readonly options: {
+      /** Infinity: no quota. */
+      readonly quotaBytes: number;
+      readonly autoCompaction: AutoCompaction | undefined;
+    },
+    private readonly dependencies: SpaceCompactorDependencies,
+    private readonly initialStore: StoreState,
+  ) {
+    const { quotaBytes, autoCompaction } = options;
+    if (autoCompaction?.mode === "space" && Number.isFinite(quotaBytes))
+      this.#compactor = new SpaceCompactor(
+        { quotaBytes, keptMs: autoCompaction.keptMs },
+        dependencies,
+        toStoreSize(initialStore),
+      );
+    this.#forecast = new SpaceForecast(quotaBytes);
+    this.#prefix = new HotPrefixSampler(quotaBytes);
+    this.#log = new SpaceLog(quotaBytes, dependencies.logger);
+    this.#storedBytes = initialStore.condition.storedBytes;
+    this.#compactedAt = initialStore.position.compactRevision > 0 ? dependencies.clock.now() : -Infinity;
+  }
+
+  get status(): SpaceFacts {
+    return this.#statusAt(this.#retainedBytes, this.dependencies.clock.now());
+  }
+
+  /** The prefix that gets most of the written bytes, if there is one. */
+  get growingPrefix(): string | undefined {
+    return this.#prefix.name;
+  }
+
+  start(): void {
+    this.#log.logAlarmChanges(this.initialStore.condition.alarms);
+    this.tick();
+  }
+
+  tick(): void {
+    this.#compactor?.check();
+    this.#check();
+  }
+
+  /** Called when the applier reports responses. {@link applied} follows. */
+  onResponses(): void {
+    this.#compactor?.onResponses();
+  }
+
+  applied(store: StoreState): void {
+    this.#compactor?.applied(toStoreSize(store));
+    this.#changed(store.condition);
+  }
+
+  /** Called after a snapshot has replaced the state. */
+  replaced(store: StoreState): void {
+    this.#compactor?.replaced(toStoreSize(store));
+    this.#changed(store.condition);
+  }
+
+  compacted({ condition, freedRevision }: CompactionReport): void {
+    this.#compactedAt = this.dependencies.clock.now();
+    this.#compactor?.freed(condition.storedBytes, freedRevision);
+    this.#changed(condition);
+  }
+
+  /** Wraps the applier's address, so that the keys of committed entries are sampled for {@link growingPrefix}. */
+  withKeySampling(applier: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
+    return {
+      tell: (message) => {
+        if (message.kind === "apply") this.#prefix.committed(message.entries);
+        applier.tell(message);
+      },
+    };
+  }
+
+  /** Wraps Raft's address, so that each proposal of a gateway must pass {@link SpaceCompactor.admit}. */
+  withAdmissionControl(raft: ActorRef<RaftMessage>): ActorRef<RaftMessage> {
+    const compactor = this.#compactor;
+    if (compactor === undefined) return raft;
+    return {
+      tell: (message) => {
+        if (message.kind !== "propose") return raft.tell(message);
+        const admitted = compactor.admit(message);
+        if (admitted !== undefined) return raft.tell(admitted);
+        const { role, term, leader } = this.dependencies.view().raft;
+        // Raft's own refusal sends the gateway to the leader.
+        if (role !== "leader") return raft.tell(message);
+        message.requester.span?.end("overloaded");
+        message.requester.respond(encodeRefusalResponse("overloaded", { term, leader }));
+      },
+    };
+  }
+
+  /** The bytes on which the forecast and the warnings are based. In the mode "space" they exclude the history that may be compacted when needed. */
+  get #retainedBytes(): number {
+    return this.#compactor?.retainedBytes ?? this.#storedBytes;
+  }
+
+  #changed({ storedBytes, alarms }: StoreCondition): void {
+    this.#storedBytes = storedBytes;
+    if (Math.abs(storedBytes - this.#bytesAtLastCheck) > CHECK_EVERY_FRACTION * this.options.quotaBytes) this.#check();
+    this.#log.logAlarmChanges(alarms);
+  }
+
+  #check(): void {
+    if (!Number.isFinite(this.options.quotaBytes)) return;
+    const now = this.dependencies.clock.now();
+    const bytes = this.#retainedBytes;
+    this.#bytesAtLastCheck = this.#storedBytes;
+    this.#forecast.recordSize(bytes, now);
+    this.#log.warnIfFilling(this.#storedBytes, this.#statusAt(bytes, now), () => this.#prefix.name, now);
+  }
+
+  #statusAt(keptBytes: number, now: number): SpaceFacts {
+    const byClients = now - this.#compactedAt < CLIENT_COMPACTION_MS ? "clients" : "off";
+    return {
+      compaction: this.options.autoCompaction?.mode ?? byClients,
+      keptBytes: Math.round(keptBytes),
+      secondsLeft: this.#forecast.secondsLeft(keptBytes, now),
+    };
+  }
+}
+
+function toStoreSize({ position, condition }: StoreState): StoreSize {
+  const { revision, compactRevision } = position;
+  return {
+    revision,
+    compactRevision,
+    storedBytes: condition.storedBytes,
+    reliefRevision: condition.reliefRevision,
+  };
+}

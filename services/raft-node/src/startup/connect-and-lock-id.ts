@@ -1,0 +1,71 @@
+import { pause } from "@quorate/base";
+import type { Logger } from "@quorate/telemetry";
+import type { DirectLinkProvider, Transport } from "@quorate/transport";
+import type { BrokerDeniedError } from "@quorate/transport-nats";
+import { Subjects, type NodeStatus } from "@quorate/wire";
+import type { NodeOptions } from "../options";
+import { connectToBroker, type BrokerConnectionOptions } from "./connect-to-broker";
+import { lockMemberId } from "./member-id-lock";
+
+/** How long an orderly stop may wait for a new leader, in election timeouts. By then Raft has given the transfer up. */
+const TRANSFER_ELECTION_TIMEOUTS = 1;
+
+export interface ConnectDependencies {
+  readonly logger: Logger;
+  /** Carries some of the messages without the broker. */
+  readonly directLink?: DirectLinkProvider | undefined;
+  /** Called when the broker forbids something that the node needs: the process must exit. It may be called again before that. */
+  readonly denied: (error: BrokerDeniedError) => void;
+  /** Returns the node's status, or `undefined` until the node runs. */
+  readonly status: () => NodeStatus | undefined;
+  /** Transfers the leadership, if this member has it. */
+  readonly transferLeadership: () => Promise<void>;
+}
+
+export interface Connections {
+  readonly transport: Transport;
+  /** For fan-outs, snapshots and large responses. */
+  readonly feedTransport: Transport;
+  readonly subjects: Subjects;
+}
+
+/** How long a transfer of the leadership may take, in milliseconds. */
+export function leadershipTransferMs({ electionTimeoutMs }: NodeOptions): number {
+  return TRANSFER_ELECTION_TIMEOUTS * electionTimeoutMs;
+}
+
+/**
+ * Connects to the broker, and locks the member id against other processes. `stack` owns the connections.
+ *
+ * @throws As `connectToBroker` and `lockMemberId` do.
+ */
+export async function connectAndLockId(
+  options: NodeOptions,
+  stack: AsyncDisposableStack,
+  dependencies: ConnectDependencies,
+): Promise<Connections> {
+  const { status, transferLeadership } = dependencies;
+  // A follower leaves a broker in lame duck mode at once. A leader waits until the followers have reconnected, and then transfers the leadership, so that the new leader's messages reach them.
+  const leaveGracefully = async (): Promise<void> => {
+    if (status()?.leader !== options.memberId) return;
+    await pause(options.electionTimeoutMs / 2);
+    await transferLeadership();
+  };
+  const transport = stack.use(await connect(options, dependencies, { beforeMove: leaveGracefully }));
+  const feedTransport = stack.use(await connect(options, dependencies, { purpose: "feed" }));
+  const subjects = new Subjects(options.cluster);
+  const lock = await lockMemberId(options.memberId, { transport, subjects });
+  stack.defer(() => lock.unsubscribe());
+  return { transport, feedTransport, subjects };
+}
+
+function connect(
+  options: NodeOptions,
+  { logger, denied, directLink }: ConnectDependencies,
+  connection: Pick<BrokerConnectionOptions, "purpose" | "beforeMove">,
+): Promise<Transport> {
+  const moveWithinMs = leadershipTransferMs(options) + options.electionTimeoutMs;
+  const retryOptions = { waitMs: options.brokerWaitMs, logger, denied };
+  const scope = { clusterIdentity: { clusterId: options.clusterId, mark: options.lineage?.mark } };
+  return connectToBroker(options, { ...connection, ...retryOptions, moveWithinMs, directLink, scope });
+}
