@@ -2,7 +2,7 @@ const MODULES = /^(?:node:)?(?:fs|child_process)$/;
 /** Functions of this repository that block, by the package that exports them. */
 const OWN = {
   "@quorate/files": ["readSmallFile", "replaceFile"],
-  "@quorate/storage": ["readJsonFile", "readJsonFileIfWhole", "writeJsonFile"],
+  "@quorate/storage": ["readJsonFile", "tryReadJsonFile", "writeJsonFile"],
 };
 
 /**

@@ -1,5 +1,5 @@
 // Docker's health check of a member or gateway: exit code 0 if it is ready, else 1.
-const ANSWER_MS = 3000;
+const RESPONSE_TIMEOUT_MS = 3000;
 const url = process.argv[2] ?? process.env.QUORATE_HEALTH_URL ?? "http://127.0.0.1:2379/readyz";
 
 ask().then(
@@ -14,6 +14,6 @@ ask().then(
 );
 
 async function ask() {
-  const answer = await fetch(url, { signal: AbortSignal.timeout(ANSWER_MS) });
+  const answer = await fetch(url, { signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) });
   return { isReady: answer.ok, text: await answer.text() };
 }

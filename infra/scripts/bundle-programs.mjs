@@ -135,7 +135,7 @@ export async function bundle(entryPoints, outdir, { alias, ...options } = {}) {
     logLevel: "warning",
     ...options,
   });
-  const hasPage = Object.keys(metafile.inputs).some((file) => file.endsWith("/page-code.ts"));
+  const hasPage = Object.keys(metafile.inputs).some((file) => file.endsWith("/web-ui-code.ts"));
   return [...packagesIn(metafile), ...(hasPage ? packages : [])];
 }
 

@@ -48,7 +48,7 @@ ${groups.join("\n\n")}
 function rowOf(effect, cell) {
   if (effect.kind === "works") return ["works", effect.note];
   if (effect.kind === "ignored") return ["no effect", sentence(cell(effect.why))];
-  if (effect.onlyNew) return ["refused for a new member", sentence(cell(effect.why))];
+  if (effect.onlyWithoutData) return ["refused for a new member", sentence(cell(effect.why))];
   const harmless = effect.harmless.map((value) => `\`${value}\``).join(", ");
   return ["refused", `${sentence(cell(effect.why))} Without effect: ${harmless}.`];
 }

@@ -7,12 +7,12 @@ import { fileURLToPath } from "node:url";
 import { format, resolveConfig } from "prettier";
 import { systemClock, systemScheduler, VirtualTime } from "../../libs/base/dist/index.js";
 import {
-  healthPage,
-  instantCheck,
-  probePages,
+  healthRoute,
+  synchronousCheck,
+  probeRoutes,
   registerProcessMetrics,
 } from "../../libs/http-server/dist/index.js";
-import { keepMemoryLimit } from "../../libs/memory/dist/index.js";
+import { enforceMemoryLimit } from "../../libs/memory/dist/index.js";
 import { InformationRequest } from "../../libs/options/dist/index.js";
 import { MetricRegistry } from "../../libs/telemetry/dist/index.js";
 import { declaredRpcs, natsSubjectOf, operationNames } from "../../libs/protocol/dist/index.js";
@@ -33,7 +33,7 @@ import { parseMemberOptions } from "../../services/member/dist/options/member-op
 import { PeerTraffic } from "../../services/raft-node/dist/meters/peer-traffic.js";
 import { waitHistograms } from "../../services/raft-node/dist/meters/request-waits.js";
 import { registerNodeMetrics } from "../../services/raft-node/dist/monitoring/node-metrics.js";
-import { RoundTrips } from "../../services/raft-node/dist/monitoring/round-trips.js";
+import { RoundTripProber } from "../../services/raft-node/dist/monitoring/round-trip-prober.js";
 import { ThreadMeters } from "../../services/raft-node/dist/meters/thread-meters.js";
 import { parseNodeOptions } from "../../services/raft-node/dist/options.js";
 import { parseFanoutOptions } from "../../services/watch-fanout/dist/options.js";
@@ -42,7 +42,7 @@ import { etcdFlagsPage } from "./etcd-flags-page.mjs";
 import "./resolve-sources.mjs";
 
 // These load only once the hook above is in place.
-const { memberId } = await import("../../tests/dist/services/kv-gateway/testing/bench.js");
+const { memberId } = await import("../../tests/dist/services/kv-gateway/testing/routing-harness.js");
 const { testGateway } = await import("../../tests/dist/services/kv-gateway/testing/test-gateway.js");
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
@@ -221,11 +221,11 @@ function sizeOf(bytes) {
 
 async function metricsPage() {
   const shared = new Catalogue();
-  keepMemoryLimit(undefined);
+  enforceMemoryLimit(undefined);
   registerProcessMetrics(shared, () => [{ source: "S3", expiresAt: 1, renewBy: 1 }]);
-  healthPage(shared, () => undefined);
+  healthRoute(shared, () => undefined);
   for (const probe of ["livez", "readyz"]) {
-    const [[, page]] = probePages(probe, [instantCheck("any", () => undefined)], shared);
+    const [[, page]] = probeRoutes(probe, [synchronousCheck("any", () => undefined)], shared);
     page({ url: "/" }, { writeHead: () => undefined, end: () => undefined });
   }
   const everywhere = shared.rows();
@@ -278,13 +278,13 @@ async function gatewayMetrics() {
   });
   registerQuotaMetrics(registry, registry, {
     fullest: [{ kind: "prefix", name: "a/", resource: "keys", limit: 1, used: 1 }],
-    fullestParts: new Map([["keys", 1]]),
+    peakUtilization: new Map([["keys", 1]]),
   });
   const metrics = new GatewayMetrics({ answerMs: 10_000 }, gateway, registry);
   const meters = new CallMeters({ registry, clock: systemClock });
-  meters.ofRpc("etcdserverpb.KV/Put");
+  meters.forRpc("etcdserverpb.KV/Put");
   meters.messagesOf("etcdserverpb.KV/Put");
-  meters.ofNats("kv", "put");
+  meters.createNatsMeter("kv", "put");
   await new Promise((resolve) => metrics.collect(resolve));
   const rows = registry.rows();
   gateway.close();
@@ -303,7 +303,7 @@ function nodeMetrics() {
   const meters = new ThreadMeters();
   meters.keysCounted({ keyCount: 1, liveBytes: 1 });
   const clock = new VirtualTime();
-  const roundTrips = new RoundTrips(
+  const roundTrips = new RoundTripProber(
     { memberId: self, everyMs: 10, answerMs: 1 },
     {
       transport: { request: (_subject, _payload, _options, answered) => answered({ kind: "answer" }) },

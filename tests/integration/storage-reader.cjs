@@ -3,13 +3,13 @@
 // given way: "reopen", "owner-dies" or "process-ends". The process must exit with code 7 and must not crash in native
 // code.
 const { isMainThread, parentPort, Worker, workerData } = require("node:worker_threads");
-const { DatabaseShare, RocksKeyValueStore, SharedStoreReader } = require("@quorate/storage-rocksdb");
+const { DatabaseReadLock, RocksKeyValueStore, SharedStoreReader } = require("@quorate/storage-rocksdb");
 
 const READS = 50;
 const REOPENINGS = 10;
 
 function main([directory, way]) {
-  const share = new DatabaseShare();
+  const share = new DatabaseReadLock();
   process.on("exit", () => share.close());
   const start = (role) => new Worker(__filename, { workerData: { role, directory, memory: share.memory } });
   const owner = start("owner");
@@ -23,7 +23,7 @@ function main([directory, way]) {
 }
 
 async function own({ directory, memory }) {
-  const share = new DatabaseShare(memory);
+  const share = new DatabaseReadLock(memory);
   process.on("exit", () => share.close());
   const sizes = { cacheBytes: 1 << 20, memtableBytes: 1 << 20 };
   const open = () =>
@@ -48,7 +48,7 @@ async function own({ directory, memory }) {
 }
 
 function read({ memory }) {
-  const reader = new SharedStoreReader(new DatabaseShare(memory));
+  const reader = new SharedStoreReader(new DatabaseReadLock(memory));
   let reads = 0;
   const turn = () => {
     const rows = reader.read((store) => {

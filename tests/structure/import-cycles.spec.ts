@@ -17,7 +17,7 @@ describe("imports", () => {
   });
 });
 
-describe("folderGraph", () => {
+describe("directoryGraph", () => {
   it("shows a cycle of directories whose files have none", () => {
     const files = new Map([
       ["p/src/a/top.ts", ["p/src/b/deep/middle.ts"]],

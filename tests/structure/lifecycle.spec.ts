@@ -34,12 +34,12 @@ describe("the lifecycle", () => {
     expect(inner).toEqual([]);
   });
 
-  it("keeps broker names and greetings out of its decisions", () => {
+  it("keeps broker names and server infos out of its decisions", () => {
     const knowing = files.filter(([file]) =>
-      /hasOwnBroker|brokerCluster|brokersOf|\.greetings|\.callers/.test(read(file)),
+      /hasOwnBroker|brokerCluster|brokerClusterName|\.serverInfos|\.callers/.test(read(file)),
     );
     expect(new Set(knowing.map(([file]) => directoryOf(file)))).toEqual(
-      new Set(["facts", "observations", "brokers"]),
+      new Set(["inputs", "observations", "brokers"]),
     );
   });
 });

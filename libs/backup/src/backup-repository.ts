@@ -128,7 +128,7 @@ export class BackupRepository {
    * @param chunks Encoded rows. They are stored unchanged.
    * @param end Called after the last chunk.
    * @throws The errors of `chunks`, `end` and the store.
-   * @throws {BackupDamagedError} The data that was read back differs.
+   * @throws {BackupCorruptError} The data that was read back differs.
    */
   async write(
     { awaitsMerge, ...head }: BackupHead & StorageOptions,
@@ -290,7 +290,7 @@ export class BackupRepository {
    * the data before.
    *
    * @param fetched From {@link fetch}. Default: the data are fetched while they are read.
-   * @throws {BackupDamagedError}
+   * @throws {BackupCorruptError}
    * @throws {BackupKeyError}
    * @throws {BackupRemovedError}
    * @throws {BackupUnreadableError}

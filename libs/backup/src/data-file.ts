@@ -134,7 +134,7 @@ async function decompressFrame(id: string, { kind, plainBytes, compressed: packe
  * Decodes the chunks of a file. Each is returned after its frame was checked. The data is complete only if this ends without an
  * error.
  *
- * @throws {BackupDamagedError} Data is missing, changed, or was added.
+ * @throws {BackupCorruptError} Data is missing, changed, or was added.
  * @throws {BackupKeyError} The data is encrypted and there is no key, or the reverse.
  * @throws {BackupFormatError}
  */

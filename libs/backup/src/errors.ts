@@ -1,6 +1,6 @@
 /** A backup is truncated, changed, or mixed up with another one. */
 export class BackupCorruptError extends Error {
-  override readonly name = "BackupDamagedError";
+  override readonly name = "BackupCorruptError";
   readonly code = "backup-damaged";
 
   constructor(

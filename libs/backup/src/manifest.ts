@@ -170,7 +170,7 @@ export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): 
 /**
  * @param name The stored name. The manifest must have the same id.
  * @param key Without it the manifest of an encrypted backup is read but not authenticated.
- * @throws {BackupDamagedError} The manifest was changed or is incomplete.
+ * @throws {BackupCorruptError} The manifest was changed or is incomplete.
  * @throws {BackupFormatError} A newer build wrote it.
  * @throws {BackupKeyError} It was made with another key, or without one.
  */

@@ -62,7 +62,7 @@ async function outcomeOf(
 const steady = (count: number): Step[] =>
   Array.from({ length: count }, () => ({ revisions: 2, ms: 100_000, hasFull: false }));
 
-describe("judgeTarget", () => {
+describe("planFromTarget", () => {
   it("gives the verdict that all marks would give, also with gaps, idle times and clocks that are set back", async () => {
     const step = fc.record({
       revisions: fc.constantFrom(0, 0, 1, 1, 3),

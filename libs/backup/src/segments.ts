@@ -32,7 +32,7 @@ type ChunkFilter = (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Arr
  *
  * @param parts From `planMerge`.
  * @param random 8 hexadecimal digits.
- * @throws {BackupDamagedError} A part is corrupt.
+ * @throws {BackupCorruptError} A part is corrupt.
  * @throws As {@link BackupRepository.write} does.
  */
 export async function mergeBackups(

@@ -87,7 +87,7 @@ describe("bytes", () => {
   });
 });
 
-describe("compactLast", () => {
+describe("compactLastChunk", () => {
   it("keeps the bytes, in few pieces that hold little other memory", async () => {
     const chunk = new Uint8Array(65_536).map((_, at) => at % 251);
     await fc.assert(

@@ -65,7 +65,7 @@ describe("pause", () => {
   });
 });
 
-describe("everyBeat", () => {
+describe("setAlignedInterval", () => {
   it("runs tasks that began at different times together, and none before half an interval", () => {
     const time = new VirtualTime();
     const runs = [100, 400, 700].map((startAt) => {

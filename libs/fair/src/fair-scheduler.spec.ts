@@ -17,7 +17,7 @@ function start(waitingCostMax = Infinity) {
   return { served, refused, ask, turn, finish };
 }
 
-describe("WorkTurns", () => {
+describe("FairScheduler", () => {
   it("serves another client in the first turn after a flood, and the flood over many turns", () => {
     const { served, ask, turn, finish } = start();
     for (let count = 0; count < 1000; count += 1) ask("flood");

@@ -63,7 +63,7 @@ describe("a gateway without a broker", () => {
   });
 });
 
-describe("verdictOf", () => {
+describe("summarizeHealth", () => {
   it.each([
     ["Lffff", "ok", "survives 2 more failures"],
     ["Lfffd", "warning", "survives 1 more failure."],

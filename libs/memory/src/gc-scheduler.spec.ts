@@ -39,7 +39,7 @@ function build(roomMib: number, shrinkAfterMs?: number) {
   return { time, grow, collected, looks, collectAll };
 }
 
-describe("HeapKeeper", () => {
+describe("GcScheduler", () => {
   it("collects the young generation, and everything only if the garbage survives that", () => {
     const { grow, collected } = build(0);
     grow("young", 9);

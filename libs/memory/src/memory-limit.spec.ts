@@ -27,7 +27,7 @@ describe("--memory-limit", () => {
   );
 });
 
-describe("memoryLimitOf", () => {
+describe("resolveMemoryLimit", () => {
   it.each([
     ["the option", 384, 8192, 1024, { bytes: 384 * MIB, source: "option" }],
     ["the container", undefined, 8192, 1024, { bytes: 1024 * MIB, source: "container" }],

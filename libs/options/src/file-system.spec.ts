@@ -5,7 +5,7 @@ import { fileSystemAdvice, inspectFileSystem, freeSpaceAdvice, listDataDirectory
 
 const MIB = 2 ** 20;
 
-describe("fileSystemOf", () => {
+describe("inspectFileSystem", () => {
   it("examines the nearest directory that exists", () => {
     const found = inspectFileSystem(join(__dirname, "not", "there"));
     expect(found.path).toBe(__dirname);

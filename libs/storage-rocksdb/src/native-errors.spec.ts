@@ -2,7 +2,7 @@ import { toEngineLoadError, toOpenError, toReadError, toWriteError } from "./nat
 
 const failed = (message: string, code?: string): unknown => ({ message, code });
 
-describe("engineErrorOf", () => {
+describe("toEngineLoadError", () => {
   it.each([
     ["/lib/libc.so.6: version `GLIBC_2.34' not found (required by x.node)", "too old, and lacks GLIBC_2.34."],
     ["/lib/libstdc++.so.6: version `GLIBCXX_3.4.30' not found", "too old, and lacks GLIBCXX_3.4.30."],
@@ -18,7 +18,7 @@ describe("engineErrorOf", () => {
   });
 });
 
-describe("openErrorOf", () => {
+describe("toOpenError", () => {
   it.each([
     [
       failed("IO error: lock /d/LOCK: Resource unavailable", "LEVEL_LOCKED"),
@@ -64,7 +64,7 @@ describe("openErrorOf", () => {
   });
 });
 
-describe("readErrorOf and writeErrorOf", () => {
+describe("toReadError and toWriteError", () => {
   it("contain the directory and the cause", () => {
     const cause = failed("IO error", "LEVEL_IO_ERROR");
 

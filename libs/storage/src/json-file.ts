@@ -14,14 +14,14 @@ export interface JsonFormat<T> {
 
 /** A file is no JSON, or doesn't fit its schema. The message says what is wrong, without the path. */
 export class CorruptJsonError extends Error {
-  override readonly name = "DamagedJsonError";
+  override readonly name = "CorruptJsonError";
 }
 
 /**
  * Reads and validates a JSON file.
  *
  * @returns `undefined` if the file is missing.
- * @throws {DamagedJsonError}
+ * @throws {CorruptJsonError}
  * @throws {StorageFormatError} A newer build wrote the file.
  */
 export function readJsonFile<T>(path: string, kind: JsonFormat<T>): T | undefined {

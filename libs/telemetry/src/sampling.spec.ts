@@ -7,7 +7,7 @@ function context(sampled: boolean, traceId = "0af7651916cd43dd8448eb2100000000")
   return formatTraceContext({ traceId, spanId, sampled });
 }
 
-describe("samplerFor", () => {
+describe("createSampler", () => {
   it.each([
     // sampler, root, sampled parent, unsampled parent
     [undefined, true, true, false],

@@ -2,7 +2,7 @@ import { TracerProvider, type SpanExporter } from "@opentelemetry/sdk-trace";
 import { otlpSettings } from "./otlp-settings";
 import { createSpanQueue } from "./span-queue";
 
-describe("spanQueue", () => {
+describe("createSpanQueue", () => {
   it("keeps 2048 spans for a collector that hangs, and counts those that it loses", async () => {
     const hang = Promise.withResolvers<undefined>();
     const exporter: SpanExporter = {

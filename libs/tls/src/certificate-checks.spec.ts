@@ -39,7 +39,7 @@ describe("hasAllowedName", () => {
   });
 });
 
-describe("revokedIn", () => {
+describe("findRevoked", () => {
   it("compares the serial number", () => {
     const listed = (...serials: readonly string[]): boolean =>
       findRevoked([member], [], {

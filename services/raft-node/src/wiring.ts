@@ -140,13 +140,13 @@ const READINESS_LIMITS = { lagEntriesMax: 1000, responseTimeoutMs: 1000 };
  * lifecycle has already decided that the member may run.
  *
  * @throws {StorageIdentityError} the directory belongs to another member.
- * @throws {DamagedStateError} the state cannot be opened; the other members have been told.
+ * @throws {CorruptStateError} the state cannot be opened; the other members have been told.
  * @throws {StorageCorruptionError} the data can't be trusted, or no other member has the entries that the log lost.
  * @throws {ThreadStartError} a database could not be opened.
  * @throws {BrokerAccessError} the options for the login to the broker are wrong.
  * @throws {BrokerUnreachableError} no broker answered within `brokerWaitMs`.
  * @throws {BrokerDeniedError} a broker forbids what the node needs.
- * @throws {MemberClaimedError} another process is this member.
+ * @throws {MemberAlreadyRunningError} another process is this member.
  * @throws {StartRefusedError} the other voters have begun another cluster.
  */
 export async function startNode(resolvedOptions: NodeOptions, environment: NodeEnvironment): Promise<RunningNode> {

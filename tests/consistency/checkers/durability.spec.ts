@@ -60,7 +60,7 @@ describe("checkHashes", () => {
   });
 });
 
-describe("checkRevisionsNeverFall", () => {
+describe("checkMonotonicRevisions", () => {
   it("allows that a member is behind others, but not that it goes back", () => {
     const first = { client: 1, member: "n1", revision: 5 };
     checkMonotonicRevisions([

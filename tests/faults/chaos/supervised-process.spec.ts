@@ -3,7 +3,7 @@ import { devNull } from "node:os";
 import { eventually } from "../../harness/eventually";
 import { ManagedProcess } from "../../harness/managed-process";
 
-describe("KeptProcess", () => {
+describe("ManagedProcess", () => {
   let kept: ManagedProcess;
   const untilReplaced = (pid: number): Promise<unknown> =>
     eventually("another process", { withinMs: 30_000 }, () => kept.pid !== pid && kept.pid);

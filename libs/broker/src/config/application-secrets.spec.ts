@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { readApplicationLogins, writeSecretList } from "./application-secrets";
 import { writeNewCredentials } from "./credential-files";
 
-describe("applicationLogins", () => {
+describe("readApplicationLogins", () => {
   let directory: string;
   beforeEach(() => (directory = mkdtempSync(join(tmpdir(), "clients-"))));
   afterEach(() => rmSync(directory, { recursive: true }));

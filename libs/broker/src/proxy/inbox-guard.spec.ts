@@ -6,7 +6,7 @@ function passed(line: string, sharesInboxes = false): string | undefined {
   return command && [command.verb, ...command.args].join(" ");
 }
 
-describe("guardedCommand", () => {
+describe("parseGuardedCommand", () => {
   it.each([
     "SUB _INBOX.name 1",
     "SUB _INBOX.name.*.* 1",

@@ -23,7 +23,7 @@ const tls = {
   maxVersion: "TLSv1.3",
 } as const;
 
-describe("NatsEntrance", () => {
+describe("NatsProxy", () => {
   let directory: string;
   let broker: NatsServer;
   let entrance: NatsProxy;

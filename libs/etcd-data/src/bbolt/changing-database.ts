@@ -23,7 +23,7 @@ export class ChangingDatabase implements Disposable {
    * Calls `use` with the newest transaction. If etcd commits meanwhile, a read in `use` throws, and `use` is called again with another
    * reader. What it has read until then is right for the earlier transaction, so it may go on from there.
    *
-   * @throws {DamagedDatabaseError}
+   * @throws {CorruptDatabaseError}
    */
   read<T>(use: (reader: DatabaseReader) => T): T {
     for (;;) {

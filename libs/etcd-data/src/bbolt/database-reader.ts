@@ -31,7 +31,7 @@ export class DatabaseReader {
   readonly meta: Meta;
   readonly #root: BucketReader;
 
-  /** @throws {DamagedDatabaseError} There is no valid meta page. */
+  /** @throws {CorruptDatabaseError} There is no valid meta page. */
   constructor(
     dependencies: { readonly readAt: ReadAt },
     options: DatabaseReaderOptions = { largestPageBytes: LARGEST_PAGE_BYTES },
@@ -69,7 +69,7 @@ export class BucketReader {
   /**
    * The rows from the key `from` on, ordered by key. Their bytes are views into a page that was read for them.
    *
-   * @throws {DamagedDatabaseError}
+   * @throws {CorruptDatabaseError}
    */
   *rows(from?: Uint8Array): Generator<Row> {
     for (const { key, value, flags } of this.#elements(from))

@@ -47,7 +47,7 @@ export function encodeMetaPage(page: number, meta: Meta): Uint8Array {
 /**
  * Returns the newest valid meta page.
  *
- * @throws {DamagedDatabaseError} Both are invalid.
+ * @throws {CorruptDatabaseError} Both are invalid.
  */
 export function readMeta(readAt: ReadAt): Meta {
   const metas = [tryReadMeta(readAt, 0)];

@@ -22,7 +22,7 @@ export class Page {
 
   /**
    * @param where The name of the page in errors.
-   * @throws {DamagedDatabaseError} It is neither a branch nor a leaf, or it is too small for its elements.
+   * @throws {CorruptDatabaseError} It is neither a branch nor a leaf, or it is too small for its elements.
    */
   constructor(
     private readonly bytes: Uint8Array,

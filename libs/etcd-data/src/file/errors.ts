@@ -1,6 +1,6 @@
 /** The file is truncated, partly overwritten, or not a database. */
 export class CorruptDatabaseError extends Error {
-  override readonly name = "DamagedDatabaseError";
+  override readonly name = "CorruptDatabaseError";
   readonly code = "damaged-database";
 
   /** @param where The part of the file, such as "page 7". */
@@ -14,7 +14,7 @@ export class CorruptDatabaseError extends Error {
 
 /** A file of etcd's log is corrupt or missing. etcd doesn't start from such a log either. */
 export class CorruptLogError extends Error {
-  override readonly name = "DamagedLogError";
+  override readonly name = "CorruptLogError";
   readonly code = "damaged-log";
 
   /** @param where The file, and the position in it if known. */

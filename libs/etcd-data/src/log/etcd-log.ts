@@ -102,7 +102,7 @@ export class EtcdLog {
   /**
    * @param files The WAL files, in any order.
    * @param from A bookmark at which reading begins, so that the cost doesn't depend on the log before it.
-   * @throws {DamagedLogError} A file is missing or corrupt, or the bookmark is not in this log.
+   * @throws {CorruptLogError} A file is missing or corrupt, or the bookmark is not in this log.
    */
   constructor(
     private readonly files: readonly EtcdLogFile[],
@@ -136,7 +136,7 @@ export class EtcdLog {
   /**
    * Returns the entries after `index`, in order.
    *
-   * @throws {DamagedLogError} Entries are missing between `index` and the first one.
+   * @throws {CorruptLogError} Entries are missing between `index` and the first one.
    */
   after(index: number): readonly LoggedEntry[] {
     const first = this.#entries[0];
@@ -152,7 +152,7 @@ export class EtcdLog {
   /**
    * Returns the outline of the log after `index`: the entries that are neither empty nor data changes. These are the entries about members, and the requests of the etcd 2 API.
    *
-   * @throws {DamagedLogError} Entries are missing.
+   * @throws {CorruptLogError} Entries are missing.
    */
   outline(index: number): readonly LoggedEntry[] {
     return this.#outline(index);
@@ -162,7 +162,7 @@ export class EtcdLog {
    * Creates a bookmark from which a later reader can resume.
    *
    * @returns `undefined` if the log has no committed entry.
-   * @throws {DamagedLogError} Entries are missing.
+   * @throws {CorruptLogError} Entries are missing.
    */
   bookmark({ index, margin, outlineAfter }: BookmarkRequest): LogBookmark | undefined {
     const lastCommitted = this.#entryAt(Math.min(this.commit, this.last?.index ?? 0));

@@ -53,7 +53,7 @@ export interface LogFileOptions {
  * Reads the records of one file. A torn record at the end of the last file ends it, as after a crash: etcd had not acknowledged it.
  *
  * @returns The checksum at the end of the file.
- * @throws {DamagedLogError}
+ * @throws {CorruptLogError}
  */
 export function* logRecords(
   file: Uint8Array,

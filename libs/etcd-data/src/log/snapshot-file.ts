@@ -18,7 +18,7 @@ export interface EtcdSnapshotFile {
  * Decodes a `.snap` file, and verifies its checksum.
  *
  * @param name The file's name, for error messages.
- * @throws {DamagedLogError}
+ * @throws {CorruptLogError}
  */
 export function decodeSnapshotFile(name: string, file: Uint8Array): EtcdSnapshotFile {
   try {

@@ -15,7 +15,7 @@ export interface RestoreRequest extends RestoredCluster {
 /**
  * Copies the database of a snapshot, with the members and the position of the new cluster.
  *
- * @throws {DamagedDatabaseError}
+ * @throws {CorruptDatabaseError}
  */
 export function writeRestoredDatabase(
   reader: DatabaseReader,

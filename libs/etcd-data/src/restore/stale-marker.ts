@@ -39,7 +39,7 @@ export function createStaleMarker(reader: DatabaseReader): {
  * Checks whether the database has a stale marker that still applies.
  *
  * @returns `undefined` if there is no marker, or if etcd has changed keys since.
- * @throws {DamagedDatabaseError}
+ * @throws {CorruptDatabaseError}
  */
 export function detectStaleness(reader: DatabaseReader, readAt: ReadAt): Staleness | undefined {
   // The higher offset is tried first, because the lower one may have the marker of an earlier takeover.

@@ -11,7 +11,7 @@ import { CorruptDatabaseError } from "../file/errors";
 /**
  * Reads the users and roles of an etcd database.
  *
- * @throws {DamagedDatabaseError}
+ * @throws {CorruptDatabaseError}
  */
 export function etcdAuthRows(reader: DatabaseReader): EtcdAuthRows {
   const copyRows = (bucket: Uint8Array): EtcdAuthRows["auth"] =>
@@ -26,7 +26,7 @@ export function etcdAuthRows(reader: DatabaseReader): EtcdAuthRows {
 /**
  * Reads the quotas of a snapshot that Quorate has written.
  *
- * @throws {DamagedDatabaseError | DecodeError}
+ * @throws {CorruptDatabaseError | DecodeError}
  */
 export function readSnapshotQuotas(reader: DatabaseReader): QuotaDefinition[] {
   return reader.readAllRows(QUOTA_BUCKET).flatMap(({ value }) => {
@@ -42,7 +42,7 @@ export function etcdLeases(reader: DatabaseReader): EtcdLease[] {
 /**
  * Returns the ids of the members, in hexadecimal. A database has no cluster id.
  *
- * @throws {DamagedDatabaseError}
+ * @throws {CorruptDatabaseError}
  */
 export function etcdMemberIds(reader: DatabaseReader): string[] {
   return reader.readAllRows(EtcdBucket.MEMBERS).map(({ key }) => decodeUtf8(key));
@@ -51,7 +51,7 @@ export function etcdMemberIds(reader: DatabaseReader): string[] {
 /**
  * Reads the history of an etcd database, by revision.
  *
- * @throws {DamagedDatabaseError | DecodeError}
+ * @throws {CorruptDatabaseError | DecodeError}
  */
 export function etcdChanges(reader: DatabaseReader): Generator<EtcdChange> {
   return new EtcdHistory(reader).changes();
@@ -60,7 +60,7 @@ export function etcdChanges(reader: DatabaseReader): Generator<EtcdChange> {
 /**
  * Reads the current revision and the compact revision. The compact revision is -1 if there was no compaction.
  *
- * @throws {DamagedDatabaseError} This is not a database of etcd.
+ * @throws {CorruptDatabaseError} This is not a database of etcd.
  */
 export function readEtcdRevisions(reader: DatabaseReader): {
   readonly revision: number;

@@ -39,7 +39,7 @@ export function encodeLeaseRow(lease: EtcdLease): Uint8Array {
 /**
  * Decodes a value of the bucket `lease`. Unknown fields are skipped if they are varints, like all fields that leases ever had.
  *
- * @throws {DamagedDatabaseError}
+ * @throws {CorruptDatabaseError}
  */
 export function decodeLeaseRow(row: Uint8Array): EtcdLease {
   if (row.length > ROW_BYTES_MAX)

@@ -15,7 +15,7 @@ export interface SnapshotStatus {
 /**
  * Computes the status, for which it reads the whole database.
  *
- * @throws {DamagedDatabaseError}
+ * @throws {CorruptDatabaseError}
  */
 export function snapshotStatus(reader: DatabaseReader): SnapshotStatus {
   const revision = new EtcdHistory(reader).lastRevision();

@@ -10,7 +10,7 @@ import { ProbeServer, probeServerOptions } from "./probe-server";
 
 const ANY_PORT = "http://127.0.0.1:0";
 
-describe("PageServer", () => {
+describe("ProbeServer", () => {
   const stopNotice = new ShutdownState();
   let fault: string | undefined = "no node feeds it";
   let server: ProbeServer;

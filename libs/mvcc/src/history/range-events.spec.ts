@@ -189,7 +189,7 @@ describe("readRangeEvents", () => {
   });
 });
 
-describe("SimpleRevisions", () => {
+describe("RepeatedChangeTracker", () => {
   /** Revisions 2 to 9 put two keys each. Revision 5 puts the same key twice. */
   function restarted() {
     const store = new Store();

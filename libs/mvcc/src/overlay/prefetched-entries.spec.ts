@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import { PrefetchedEntries } from "./prefetched-entries";
 
-describe("ExpectedEntries", () => {
+describe("PrefetchedEntries", () => {
   const keys = Array.from({ length: 300 }, (_none, n) => utf8(`key ${n}`));
   const names = keys.map((_key, n) => `entry ${n}`);
   const entries = (): PrefetchedEntries<string> => new PrefetchedEntries(keys, names);

@@ -35,7 +35,7 @@ describe("saturatingNumber", () => {
   });
 });
 
-describe("counterOf", () => {
+describe("toSafeCounter", () => {
   it("is exact up to 2^53-1 and refuses more", () => {
     expect(toSafeCounter(Long.fromNumber(MAX, true), "term")).toBe(MAX);
     expect(() => toSafeCounter(Long.fromString("9007199254740992", true), "term")).toThrow(DecodeError);

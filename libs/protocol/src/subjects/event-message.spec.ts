@@ -11,7 +11,7 @@ function put(fields: mvccpb.KeyValue.$Properties): Uint8Array {
   return mvccpb.Event.encode({ type: mvccpb.Event.EventType.PUT, kv: fields }).finish();
 }
 
-describe("eventMessageOf", () => {
+describe("toEventMessage", () => {
   it("has no message for a key outside the chosen prefixes", () => {
     const prefixes = [Buffer.from("a/"), Buffer.from("b/c/")];
     const keys = ["a", "a/", "a/1", "ab/1", "b/1", "b/c/1", "x/a/1"];

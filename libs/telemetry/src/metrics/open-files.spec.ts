@@ -1,7 +1,7 @@
 import { Socket } from "node:net";
 import { FileDescriptorBudget, type ConnectionKind } from "./open-files";
 
-describe("OpenFiles", () => {
+describe("FileDescriptorBudget", () => {
   function process(max: number | undefined) {
     const state = { others: 100, now: 0, sockets: [] as Socket[] };
     const count = (): number => state.others + state.sockets.length;

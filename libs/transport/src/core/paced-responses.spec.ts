@@ -34,7 +34,7 @@ class Bench {
   }
 }
 
-describe("PacedAnswers", () => {
+describe("PacedResponses", () => {
   it("sends the next window only when the broker has read the last one", async () => {
     const bench = new Bench();
     bench.add("a.r.1", 5);

@@ -2,7 +2,7 @@ import { EMPTY_BYTES } from "@quorate/base";
 import { parseLegacyQuotaError } from "@quorate/protocol";
 import { quotaErrorText } from "./quota-texts";
 
-describe("quotaRefusalInText", () => {
+describe("parseLegacyQuotaError", () => {
   it.each(["bytes", "keys", "historyBytes", "leases"] as const)("reads a member's refusal by %s", (name) => {
     const subject =
       name === "leases"

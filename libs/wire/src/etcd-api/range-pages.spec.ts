@@ -19,7 +19,7 @@ function response(keys: readonly string[], more: boolean, count: number): Uint8A
   return encoder.range({ revision: 9 as Revision, kvs: keys.map(keyValue), more, count }, 4);
 }
 
-describe("rangePageOf", () => {
+describe("splitRangeResponse", () => {
   it("finds the keys and the other fields of the response", () => {
     const page = splitRangeResponse(response(["a", "b", "c"], true, 12));
     expect(page).toMatchObject({ keys: 3, more: true, count: 12, revision: 9 });

@@ -85,7 +85,7 @@ describe("senderOf", () => {
   });
 });
 
-describe("isReplySubject", () => {
+describe("isAllowedReplySubject", () => {
   const subjects = new Subjects(parseClusterName("prod"));
 
   it.each([`${subjects.inbox("U1")}.x.r.0`, `${subjects.nodeInbox("U1")}.x.r.0`, "_INBOX.x.r0", "mine.x"])(
@@ -107,7 +107,7 @@ describe("isReplySubject", () => {
   );
 });
 
-describe("answererOf", () => {
+describe("respondingMember", () => {
   const subjects = new Subjects(parseClusterName("prod"));
 
   it("returns the only member that answers on a node's subject", () => {

@@ -14,7 +14,7 @@ function growing() {
   return { results, grow };
 }
 
-describe("AnswerBudget", () => {
+describe("ResponseBudget", () => {
   it("gives out memory up to the limit, then lets responses wait in order", () => {
     const budget = new ResponseBudget({ bytesMax: 100 });
     const { results, grow } = growing();

@@ -1,6 +1,6 @@
 import { PREFETCH_BYTES, StreamingSlots } from "./streaming-slots";
 
-describe("PassingAnswers", () => {
+describe("StreamingSlots", () => {
   it("leaves half of the places to other connections, and passes a free one on", () => {
     const passing = new StreamingSlots(4 * PREFETCH_BYTES);
     const places: { name: string; release(): void }[] = [];

@@ -5,7 +5,7 @@ import { clusterWideAlarms, type AlarmStatus } from "./cluster-alarms";
 const WITNESS = { witnessObjects: ["file:///witness#1"] };
 const JOINT = { joint: { incoming: [1n, 2n, 3n], outgoing: [1n, 4n, 5n] } };
 
-describe("alarmsOfCluster", () => {
+describe("clusterWideAlarms", () => {
   // There are six members. The first ones vote. The others are learners, as spares and standbys are.
   it.each<[string, string, number, number[], Partial<AlarmStatus>]>([
     ["ignores", "the learner of a single voter", 1, [6], {}],

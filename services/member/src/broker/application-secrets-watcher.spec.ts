@@ -6,7 +6,7 @@ import { writeSecretList, writeNewCredentials, type BrokerLogin } from "@quorate
 import { SILENT_LOGGER } from "@quorate/telemetry";
 import { ApplicationSecretsWatcher } from "./application-secrets-watcher";
 
-describe("ApplicationWatch", () => {
+describe("ApplicationSecretsWatcher", () => {
   let directory: string;
   let watch: ApplicationSecretsWatcher;
   const path = (name: string): string => join(directory, `client-${name}.nkey`);

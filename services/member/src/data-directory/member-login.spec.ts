@@ -1,7 +1,7 @@
 import fs, { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { writeMember } from "@quorate/member-folder";
+import { writeMember } from "@quorate/member-directory";
 import { writeBrokerConfig } from "./broker-files";
 import { defaultDirectories, localCredentials, memberLogin } from "./member-login";
 

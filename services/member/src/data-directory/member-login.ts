@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { resolveMemberDirectory, readMember } from "@quorate/member-folder";
+import { resolveMemberDirectory, readMember } from "@quorate/member-directory";
 import { brokerCredentialsPath } from "./broker-files";
 
 /** The flags by which a command reaches the cluster of a member on this machine. */

@@ -1,7 +1,7 @@
 import { rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { BOOTSTRAP_FILE, nextFormerName, RECORD_FILE, moveInto } from "@quorate/member-folder";
+import { BOOTSTRAP_FILE, nextFormerName, RECORD_FILE, moveInto } from "@quorate/member-directory";
 import { listDataDirectory } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 

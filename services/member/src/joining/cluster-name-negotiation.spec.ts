@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { randomClusterId } from "@quorate/member-folder";
+import { randomClusterId } from "@quorate/member-directory";
 import { brokerClusterOf, parseBrokerName, formatServerName, parseServerName } from "./broker-names";
 import { OtherClusterNameError, ClusterNameNegotiation } from "./cluster-name-negotiation";
 

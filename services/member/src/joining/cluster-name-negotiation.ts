@@ -5,7 +5,7 @@ import { parseBrokerName, parseServerName } from "./broker-names";
 
 /** The other members of a takeover use another cluster name. This member must start again with that name. */
 export class OtherClusterNameError extends Error {
-  override readonly name = "OtherNameError";
+  override readonly name = "OtherClusterNameError";
 
   constructor(
     readonly cluster: string,
@@ -47,7 +47,7 @@ export class ClusterNameNegotiation implements Disposable {
     this.#isDisposed = true;
   }
 
-  /** @throws {OtherNameError} */
+  /** @throws {OtherClusterNameError} */
   check(): void {
     const { cluster: own, gaveUpPreferredName } = this.options;
     const otherNames = [...this.#otherNames.values()].sort((a, b) =>

@@ -12,7 +12,7 @@ function responding(...hosts: readonly string[]): DnsLookup {
   return () => ({ targets: [[], hosts.map((host) => ({ host, port: 2380 }))], addresses: ADDRESSES });
 }
 
-describe("foundersOfDns", () => {
+describe("discoverInitialCluster", () => {
   it("names this member by its address, and the others by theirs", () => {
     expect(discoverInitialCluster(OPTIONS, responding("b.example.com", "a.example.com"))).toBe(
       "b.example.com:2380=http://b.example.com:2380,infra0=http://a.example.com:2380",

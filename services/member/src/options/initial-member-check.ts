@@ -1,4 +1,4 @@
-import { parseInitialCluster } from "@quorate/member-folder";
+import { parseInitialCluster } from "@quorate/member-directory";
 import type { OptionsOf } from "@quorate/options";
 import { checkOmittedMembers } from "@quorate/raft-node";
 import { MEMBER_OPTIONS } from "./member-option-definitions";

@@ -27,7 +27,7 @@ import {
   MEMBER_FILE,
   readRecoveryFile,
   type DataDirectoryHandle,
-} from "@quorate/member-folder";
+} from "@quorate/member-directory";
 import type { Logger } from "@quorate/telemetry";
 import { tryLock } from "../data-directory/file-lock";
 import { lineageOfOldIntent } from "../migrations/staged-recovery";

@@ -1,7 +1,7 @@
 import { synchronousCheck } from "@quorate/http-server";
 import { ServiceManagerNotifier } from "./service-manager-notifier";
 
-describe("ServiceNotices", () => {
+describe("ServiceManagerNotifier", () => {
   const sent: string[] = [];
   const notices = (watchdogMs: number): ServiceManagerNotifier =>
     new ServiceManagerNotifier((message) => sent.push(message), watchdogMs);

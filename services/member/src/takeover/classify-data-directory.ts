@@ -25,7 +25,7 @@ import {
   TAKEOVER_SUBDIRECTORY,
   isEtcdDirectory,
   TAKEOVER_FILE,
-} from "@quorate/member-folder";
+} from "@quorate/member-directory";
 import { listDataDirectory } from "@quorate/options";
 import { EtcdDirectory, etcdPaths, lastLogFile } from "./etcd-directory";
 import { hasRestoreMarker } from "./restore-marker";

@@ -54,7 +54,7 @@ export class EtcdDirectory {
   /**
    * Reads the log from `bookmark` on if it is in this log, and else all of it.
    *
-   * @throws {DamagedLogError | DamagedDatabaseError} etcd itself would not start with these data.
+   * @throws {CorruptLogError | CorruptDatabaseError} etcd itself would not start with these data.
    */
   static read(paths: EtcdPaths, bookmark: LogBookmark | undefined): EtcdDirectory {
     try {
@@ -65,7 +65,7 @@ export class EtcdDirectory {
     }
   }
 
-  /** @throws {DamagedLogError | DamagedDatabaseError} etcd itself would not start with these data, or the bookmark is of no use. */
+  /** @throws {CorruptLogError | CorruptDatabaseError} etcd itself would not start with these data, or the bookmark is of no use. */
   constructor(
     readonly paths: EtcdPaths,
     readonly bookmark?: LogBookmark,

@@ -8,7 +8,7 @@
 import { join } from "node:path";
 import { InputFile } from "@quorate/etcd-data";
 import { RESTORED_TERM } from "@quorate/lifecycle";
-import { changeRecord, hasTakenOver, isEtcdDirectory, resolveMemberDirectory, readRecord } from "@quorate/member-folder";
+import { changeRecord, hasTakenOver, isEtcdDirectory, resolveMemberDirectory, readRecord } from "@quorate/member-directory";
 import { etcdPaths, lastLogFile } from "./etcd-directory";
 import { writeKeepingMtime } from "./stale-database";
 

@@ -18,7 +18,7 @@ import {
   TAKEOVER_SUBDIRECTORY,
   isEtcdDirectory,
   resolveMemberDirectory,
-} from "@quorate/member-folder";
+} from "@quorate/member-directory";
 import { repairOverlaidData, readIdentityFromDatabases } from "@quorate/raft-node";
 import { StorageLockedError, StorageFormatError } from "@quorate/storage";
 import type { Logger } from "@quorate/telemetry";

@@ -5,7 +5,7 @@ import { DatabaseReader, InputFile, createStaleMarker, detectStaleness, type Sta
 import { hasTakenOver, isEtcdDirectory } from "@quorate/member-directory";
 import { etcdPaths } from "./etcd-directory";
 
-/** Marks the database that etcd has left in a directory that was taken over. See `stale-mark.ts`. @throws The file can't be read or written. */
+/** Marks the database that etcd has left in a directory that was taken over. See `stale-marker.ts`. @throws The file can't be read or written. */
 export function markStaleDatabase(directory: string): void {
   if (!hasTakenOver(directory) || !isEtcdDirectory(directory)) return;
   using file = new InputFile(join(etcdPaths(directory).snapshots, "db"));

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { readRecord } from "@quorate/member-folder";
+import { readRecord } from "@quorate/member-directory";
 
 /** A takeover marker is an empty directory with the same name in etcd's `member` and in Quorate's directory. It says that the two belong together. Contents, inodes and times can't say that: a snapshot that is restored twice gives the same bytes, and a copy of the directory changes the rest. etcd ignores the marker. */
 

@@ -22,7 +22,7 @@ async function putsAfter(reads: (number | Error)[], exists: boolean): Promise<bo
   return puts;
 }
 
-describe("keepingLeases", () => {
+describe("writeKeepingLeases", () => {
   it.each<[string, (number | Error)[], boolean, boolean[]]>([
     ["keeps the lease of a key that exists", [1], true, [true]],
     ["creates a missing key", [0], false, [false]],

@@ -3,7 +3,7 @@ import { resolveEndpointFlags } from "./cluster-resolver";
 
 const ETCDCTL = { ETCDCTL_ENDPOINTS: "env:1", ETCDCTL_CACERT: "ca" };
 
-describe("endpointFlagsOf", () => {
+describe("resolveEndpointFlags", () => {
   it.each<[string, ConnectionFlags, NodeJS.ProcessEnv, string | undefined]>([
     ["nothing", {}, {}, undefined],
     ["--endpoints", { endpoints: "flag:1" }, {}, "flag:1"],

@@ -4,7 +4,7 @@ import { retryUntilDeadline, withRetries } from "./retries";
 beforeEach(() => void jest.useFakeTimers());
 afterEach(() => void jest.useRealTimers());
 
-describe("repeatUntil", () => {
+describe("retryUntilDeadline", () => {
   it.each([
     ["outlasts an outage", "UNAVAILABLE", 18_000, "renewed"],
     ["gives up at the deadline", "UNAVAILABLE", 40_000, "UNAVAILABLE"],

@@ -73,7 +73,7 @@ describe("a topology after changes of its members", () => {
   });
 });
 
-describe("checkChanges", () => {
+describe("checkMatchesTopology", () => {
   const topology = newTopology(anything, counter());
 
   it("accepts the stored cluster if no flag contradicts it", () => {

@@ -1,6 +1,6 @@
 import { normalizeEtcdctlArgs } from "./etcdctl-args";
 
-describe("etcdctlWords", () => {
+describe("normalizeEtcdctlArgs", () => {
   it.each([
     ["get a", "get a"],
     ["--endpoints=h:1 get a", "get --endpoints=h:1 a"],

@@ -15,7 +15,7 @@ import { CommandError } from "../terminal/command-error";
  * Writes a data directory of etcd, which a member takes over at its start. A failure leaves nothing behind.
  *
  * @throws {CommandError} The directory is not empty.
- * @throws {DamagedDatabaseError}
+ * @throws {CorruptDatabaseError}
  */
 export async function writeRestoredDirectory(
   {

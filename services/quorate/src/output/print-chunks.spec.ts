@@ -1,7 +1,7 @@
 import { Writable } from "node:stream";
 import { printChunks } from "./print-chunks";
 
-describe("printParts", () => {
+describe("printChunks", () => {
   it("makes a part only when the reader has taken the one before", async () => {
     const steps: string[] = [];
     function* parts(): Generator<Uint8Array, void> {

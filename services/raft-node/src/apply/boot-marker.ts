@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { tryReadJsonFile, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
-import { BOOT_FILE } from "@quorate/member-folder";
+import { BOOT_FILE } from "@quorate/member-directory";
 import { bootId } from "../disk/boot-id";
 
 const BOOT_JSON = { format: 1, schema: z.object({ boot: z.string(), mayHaveAppliedUpTo: z.int() }) };

@@ -21,7 +21,7 @@ function kept(roomBytes: number) {
   return { clock, room, cache, keeper };
 }
 
-describe("CacheKeeper", () => {
+describe("CacheSizer", () => {
   it.each([
     [1000, 900],
     [110, 20],

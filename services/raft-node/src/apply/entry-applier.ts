@@ -323,7 +323,7 @@ export class EntryApplier {
 
 /** An entry has crashed several processes in a row. */
 class CrashingEntryError extends Error {
-  override readonly name = "DeadlyEntryError";
+  override readonly name = "CrashingEntryError";
 
   constructor(index: number) {
     super(`several processes have ended while they applied entry ${index}`);

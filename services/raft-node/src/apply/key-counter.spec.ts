@@ -31,7 +31,7 @@ function build(keys: number) {
   return { counting, stateMachine, time, meters };
 }
 
-describe("KeyCounting", () => {
+describe("KeyCounter", () => {
   it("counts a few keys after each pause until all are counted", () => {
     const { stateMachine, time } = build(12);
     const left = [0, 1, 2, 3].map(() => (time.advance(PAUSE_MS), stateMachine.left));

@@ -7,7 +7,7 @@ function ticks(stall: DiskStallDetector, count: number): (LogIndex | undefined)[
   return Array.from({ length: count }, () => stall.tick());
 }
 
-describe("DiskStall", () => {
+describe("DiskStallDetector", () => {
   it("reports nothing while syncs are fast, however many", () => {
     const stall = new DiskStallDetector({ stallTicks: 3 });
     for (let id = 1; id < 10; id += 1) {

@@ -44,7 +44,7 @@ class Leader {
   }
 }
 
-describe("HeartbeatSaver", () => {
+describe("HeartbeatThrottle", () => {
   it("asks only the quickest members that make a majority", () => {
     const leader = new Leader();
     for (let round = 0; round < 30; round += 1) {

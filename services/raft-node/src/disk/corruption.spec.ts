@@ -1,7 +1,7 @@
 import { StorageCorruptionError, StorageWriteError } from "@quorate/storage";
 import { isCorruption } from "./corruption";
 
-describe("isDamage", () => {
+describe("isCorruption", () => {
   it.each<[string, unknown]>([
     ["an error of ours", new StorageCorruptionError("a block is damaged")],
     ["its copy from another thread", { name: "Error", message: "m", code: "storage-corruption" }],

@@ -1,5 +1,5 @@
 import { hasErrorCode } from "@quorate/base";
-import type { CorruptPart } from "@quorate/member-folder";
+import type { CorruptPart } from "@quorate/member-directory";
 import { StorageCorruptionError, StorageError } from "@quorate/storage";
 
 /** The corrupt part of a member's data, and the reason. */
@@ -18,7 +18,7 @@ export function isCorruption(error: unknown): boolean {
 
 /** The state is so corrupt that it can't be opened. */
 export class CorruptStateError extends Error {
-  override readonly name = "DamagedStateError";
+  override readonly name = "CorruptStateError";
   readonly code = "storage-corruption";
 
   constructor(

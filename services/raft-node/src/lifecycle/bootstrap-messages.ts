@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import type { InitialMemberResponse } from "@quorate/lifecycle";
 import { ID, jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
-import { AGREEMENT } from "@quorate/member-folder";
+import { AGREEMENT } from "@quorate/member-directory";
 import { tryParseJsonMessage } from "../messages/parse-json-message";
 
 /** The query that an initial member sends to the others during bootstrap. */

@@ -89,7 +89,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
    * Resolves once the raft-node may open its data.
    *
    * @throws {StartRefusedError}
-   * @throws {MemberClaimedError} It seems to have lost its data only because another process runs as this member.
+   * @throws {MemberAlreadyRunningError} It seems to have lost its data only because another process runs as this member.
    */
   async start(): Promise<Run> {
     try {

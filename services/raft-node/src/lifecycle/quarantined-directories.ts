@@ -2,7 +2,7 @@ import { access } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "@quorate/base";
 import type { KeptWrites } from "@quorate/lifecycle";
-import { readRecord, RECORD_FILE } from "@quorate/member-folder";
+import { readRecord, RECORD_FILE } from "@quorate/member-directory";
 
 const CHECK_EVERY_MS = 2000;
 

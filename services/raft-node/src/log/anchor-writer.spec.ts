@@ -48,7 +48,7 @@ function build(options: { readonly strict?: boolean; readonly promisedIndex?: nu
   return { keeper, storage, time, sync, found: (): AnchorRecord => SlottedAnchor.open(disk).recordAtOpen! };
 }
 
-describe("AnchorKeeper", () => {
+describe("AnchorWriter", () => {
   it("writes the number of the start first, and marks the log as one with an anchor", () => {
     const { storage, found } = build();
 

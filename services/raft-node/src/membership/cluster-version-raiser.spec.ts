@@ -35,7 +35,7 @@ function build(membership = MEMBERSHIP) {
   return { raise, raised, heard, responding, status };
 }
 
-describe("ClusterVersionRaise", () => {
+describe("ClusterVersionRaiser", () => {
   it("raises to the highest version that all members can apply, including learners", () => {
     const { raised, heard } = build();
     heard.set(VOTER, 14);

@@ -8,7 +8,7 @@ import { RoundTripProber } from "./round-trip-prober";
 
 const [self, other] = [0xa1n, 0xb2n] as [MemberId, MemberId];
 
-describe("RoundTrips", () => {
+describe("RoundTripProber", () => {
   it("asks an answering member now and then, a silent member all the time, and doesn't list a removed member", () => {
     const time = new VirtualTime();
     const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });

@@ -94,7 +94,7 @@ function build(slice = { sliceBytesMax: 1e6, largeSliceBytesMax: 4e6, sliceRowsM
   };
 }
 
-describe("ReadAnswers", () => {
+describe("ReadExecutor", () => {
   it("offers each worker other keys, and shows them all to an ordinary range", () => {
     const { ask, found } = build();
     const bytes = etcdserverpb.RangeRequest.encode({ ...ALL, limit: 2 }).finish();

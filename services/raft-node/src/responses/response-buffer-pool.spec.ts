@@ -7,7 +7,7 @@ function bufferOf(bytes: Uint8Array): ArrayBuffer {
   return bytes.buffer as ArrayBuffer;
 }
 
-describe("AnswerMemory", () => {
+describe("ResponseBufferPool", () => {
   it("uses returned memory again for responses that fit", () => {
     const memory = new ResponseBufferPool({ clock: new VirtualTime() });
     const first = memory.take(5 * MIB + 1);

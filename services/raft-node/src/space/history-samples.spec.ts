@@ -31,7 +31,7 @@ function factsAt(seconds: number, changes: Partial<Record<keyof HistoryState, un
   } as HistoryState;
 }
 
-describe("spaceCompaction", () => {
+describe("chooseCompactionRevision", () => {
   it.each<[string, HistoryState, number | undefined]>([
     ["keeps all history that fits", factsAt(9000, { storedBytes: 750 }), undefined],
     ["frees the excess and a step", factsAt(9000), 10],

@@ -23,7 +23,7 @@ describe("startExitCode", () => {
 
 const noSpace = Object.assign(new Error("ENOSPC: no space left on device, write"), { code: "ENOSPC" });
 
-describe("unexpectedEnd", () => {
+describe("describeFatalError", () => {
   it.each([
     [
       new StorageFullError("Cannot write to /d: the disk is full."),

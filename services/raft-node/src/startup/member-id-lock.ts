@@ -9,7 +9,7 @@ const RESPONSE_TIMEOUT_MS = 1000;
 
 /** Another process runs under this member id. Together they would vote twice. */
 export class MemberAlreadyRunningError extends Error {
-  override readonly name = "MemberClaimedError";
+  override readonly name = "MemberAlreadyRunningError";
   readonly code = "member-claimed";
 
   constructor(memberId: MemberId, holder: string) {
@@ -23,7 +23,7 @@ export class MemberAlreadyRunningError extends Error {
 /**
  * Locks a member id, so that only one process uses it. It asks whether another process answers for the id, and answers for it from then on. The lock of the data directory protects only one host. This lock protects the whole cluster, as far as the brokers are connected.
  *
- * @throws {MemberClaimedError} another process answered.
+ * @throws {MemberAlreadyRunningError} another process answered.
  */
 export async function lockMemberId(
   memberId: MemberId,

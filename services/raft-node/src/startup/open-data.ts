@@ -59,7 +59,7 @@ export interface OpenData extends OpenedState {
 /**
  * Opens the log, then the state, and compares them. `stack` owns the threads.
  *
- * @throws {DamagedStateError} the state can't be opened; the other members have been told.
+ * @throws {CorruptStateError} the state can't be opened; the other members have been told.
  * @throws As `decideStart` does.
  */
 export async function openData(

@@ -1,7 +1,7 @@
 import { VirtualTime } from "@quorate/base";
 import { ThreadWatchdog } from "./thread-watchdog";
 
-describe("ThreadWatch", () => {
+describe("ThreadWatchdog", () => {
   function watched() {
     const time = new VirtualTime();
     const pulse = { ticks: 0, calls: 0 };

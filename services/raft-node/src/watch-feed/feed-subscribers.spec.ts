@@ -1,6 +1,6 @@
 import { FeedSubscribers } from "./feed-subscribers";
 
-describe("FeedReaders", () => {
+describe("FeedSubscribers", () => {
   it("leaves out previous key-values on the shared subject until one of its fan-outs wants them", () => {
     const readers = new FeedSubscribers("shared");
     readers.renew("", true, 0, 10, false);

@@ -17,7 +17,7 @@ function twoBatches() {
   return { time, kept, readFor };
 }
 
-describe("KeptHistory", () => {
+describe("RetainedHistory", () => {
   it("frees a batch that the watchers have passed, while they read a later one", () => {
     const { kept, readFor } = twoBatches();
     readFor(RETAIN_IDLE_MS, 21);

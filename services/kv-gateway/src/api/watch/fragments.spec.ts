@@ -6,7 +6,7 @@ const sizes = (lengths: readonly number[], bytesMax: number): number[][] =>
     bytesMax,
   ).map((part) => part.map(({ length }) => length));
 
-describe("fragmentsOf", () => {
+describe("splitIntoFragments", () => {
   it.each([
     ["all together", [10, 20], 1000, [[10, 20]]],
     ["split before the limit is reached", [400, 400, 400], 1000, [[400, 400], [400]]],

@@ -24,7 +24,7 @@ function start() {
   return { line, waits, handled, add, end };
 }
 
-describe("RequestLine", () => {
+describe("WatchRequestQueue", () => {
   it("lets a new watcher pass only after a wait for the users that began after it came", () => {
     const { waits, handled, add, end } = start();
     add("create", 1, 2);

@@ -202,7 +202,7 @@ describe("tlsWarnings", () => {
   });
 });
 
-describe("tlsOptionsOf with --auto-tls", () => {
+describe("toTlsOptions with --auto-tls", () => {
   const settings = { ...SETTINGS, certFile: undefined, keyFile: undefined, autoTls: true };
 
   it("makes a certificate for the hosts of all URLs", () => {

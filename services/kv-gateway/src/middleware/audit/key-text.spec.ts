@@ -37,9 +37,9 @@ describe("the text of a key", () => {
   it("is written and read for a million zero bytes in a heap that has no room for an object for each", () => {
     const built = join(__dirname, "../../../../../libs/inspection/dist/key-text");
     const program = `
-      const { keyOfText, keyText } = require(${JSON.stringify(built)});
+      const { parseKeyText, keyText } = require(${JSON.stringify(built)});
       const text = keyText(new Uint8Array(1_000_000));
-      process.stdout.write([text.length, keyOfText(text).length].join());`;
+      process.stdout.write([text.length, parseKeyText(text).length].join());`;
     const { stdout } = spawnSync(process.execPath, ["--max-old-space-size=24", "-e", program], {
       encoding: "utf8",
     });

@@ -11,7 +11,7 @@ const DAYS = 30;
 const m1: CertificateOwner = { kind: "members", name: "m1", hosts: ["m1.example", "10.0.0.1", "fd00::1"] };
 const app: CertificateOwner = { kind: "clients", name: "app" };
 
-describe("CertificateFolder", () => {
+describe("CertificateDirectory", () => {
   let path: string;
   let directory: CertificateDirectory;
 

@@ -18,7 +18,7 @@ export class EtcdContents implements ImportSource {
   /** Index of the last change of each existing key. */
   readonly #lastChangeByKey = new Map<string, number>();
 
-  /** @throws {DamagedDatabaseError} */
+  /** @throws {CorruptDatabaseError} */
   constructor(private readonly reader: DatabaseReader) {
     let revision = 0;
     let index = 0;
@@ -47,7 +47,7 @@ export class EtcdContents implements ImportSource {
   /**
    * Yields the existing keys in the order of their last changes.
    *
-   * @throws {DamagedDatabaseError}
+   * @throws {CorruptDatabaseError}
    */
   *keys(): Generator<CurrentKey> {
     const leases = new Set(this.leases.map(({ id }) => id));

@@ -2,7 +2,7 @@ import { parseBumpRevision, parseRestoreTarget, type RestoreFlags } from "./rest
 
 const FLAGS: RestoreFlags = { from: "/backups", clusterOf: "prod", dataDir: "/data", layout: "member" };
 
-describe("selectionOf", () => {
+describe("parseRestoreTarget", () => {
   it.each([
     ["2026-01-31T12:00:00Z", "2026-01-31T12:00:00.000Z"],
     ["2026-01-31T12:00Z", "2026-01-31T12:00:00.000Z"],
@@ -42,7 +42,7 @@ describe("selectionOf", () => {
   });
 });
 
-describe("bumpOf", () => {
+describe("parseBumpRevision", () => {
   it("refuses to raise revisions that shall be kept", () => {
     const both = { ...FLAGS, bumpRevision: "1000", markCompacted: true, keepRevisions: true };
     expect(() => parseBumpRevision(both)).toThrow("exclude each other");

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { ACTIVE_RECORD, type BootstrapAgreement } from "@quorate/lifecycle";
 import { deriveLineageMark } from "@quorate/lineage";
-import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, writeRecord } from "@quorate/member-folder";
+import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, writeRecord } from "@quorate/member-directory";
 import type { Configuration, LogIndex, Term, MemberId } from "@quorate/raft";
 import { SlottedAnchor, type LogIdentity } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
