@@ -40,11 +40,17 @@ const subdirectories = (group) =>
     .map(({ name }) => `${group}/${name}`);
 
 /** These directories only group suites. `SUITE` in `.ci/own-files.cjs` names them too. */
-const GROUPS = ["compatibility", "consistency", "faults", "packaging", "upgrades"].map((name) => `tests/${name}`);
-const suites = subdirectories("tests").flatMap((directory) => (GROUPS.includes(directory) ? subdirectories(directory) : directory));
+const GROUPS = ["compatibility", "consistency", "faults", "packaging", "upgrades"].map(
+  (name) => `tests/${name}`,
+);
+const suites = subdirectories("tests").flatMap((directory) =>
+  GROUPS.includes(directory) ? subdirectories(directory) : directory,
+);
 
 function projectOf(displayName, directory) {
-  const specs = existsSync(join(root, directory)) ? readdirSync(join(root, directory), { recursive: true }) : [];
+  const specs = existsSync(join(root, directory))
+    ? readdirSync(join(root, directory), { recursive: true })
+    : [];
   const testMatch = specs
     .map((name) => `${directory}/${name}`)
     .filter((path) => path.endsWith(".spec.ts") && !path.includes("/node_modules/") && runs(tier, path))
@@ -85,7 +91,9 @@ module.exports = {
   // A step may have been interrupted right after its last spec.
   passWithNoTests: passedSpecs().size > 0,
   projects: [
-    ...["libs", "services"].flatMap(subdirectories).flatMap((directory) => projectOf(directory.split("/")[1], directory)),
+    ...["libs", "services"]
+      .flatMap(subdirectories)
+      .flatMap((directory) => projectOf(directory.split("/")[1], directory)),
     ...suites.flatMap((directory) => projectOf(directory, directory)),
   ],
 };

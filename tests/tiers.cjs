@@ -54,7 +54,9 @@ const GATE = [
   "tests/faults/disks-and-clocks/power-loss.spec.ts",
   "tests/faults/fuzz/listeners.spec.ts",
   "tests/upgrades/public-api/",
-  ...["released-data", "released-topologies", "last-release"].map((name) => `tests/upgrades/data-and-members/${name}.spec.ts`),
+  ...["released-data", "released-topologies", "last-release"].map(
+    (name) => `tests/upgrades/data-and-members/${name}.spec.ts`,
+  ),
 ];
 
 /** This comparison with etcd takes minutes. The gate has a shorter one. */

@@ -27,8 +27,8 @@ export async function newestBackup({ profile, cluster }: Installation): Promise<
   await using store = await openBlobStore(profile.path("backups"));
   const key = await BackupKey.fromFile(profile.backupKey);
   try {
-    return (await planFromTarget(new BackupRepository({ cluster, key }, { store }), { target: "newest" })).plan
-      .point;
+    return (await planFromTarget(new BackupRepository({ cluster, key }, { store }), { target: "newest" }))
+      .plan.point;
   } catch (error) {
     if (error instanceof PointUnavailableError && error.doubt?.mayBeTransient === true)
       return error.alternatives[0]!.point;
@@ -65,7 +65,8 @@ export async function checkNewestBackup(
     `--data-dir=${disk}`,
   ]);
   const revision = Number(/^Restored revision (\d+)/m.exec(output)![1]);
-  if (revision < minRevision) throw new Error(`restore took revision ${revision}, but the cluster had ${minRevision}`);
+  if (revision < minRevision)
+    throw new Error(`restore took revision ${revision}, but the cluster had ${minRevision}`);
   const liveContents = await readContents(live, revision);
 
   const urls = ["listen", "advertise"].map((kind) => `--${kind}-client-urls=https://${RESTORED_ADDRESS}`);

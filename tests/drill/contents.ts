@@ -36,7 +36,8 @@ export function entriesWithPrefix(contents: Contents, prefix: string): [string, 
 
 /** @throws {Error} The copy differs from the store. */
 export function checkEqual(name: string, copy: Contents, store: Contents): void {
-  const fingerprint = (stored?: StoredValue): string => `${stored?.modRevision} ${stored?.version} ${stored?.value}`;
+  const fingerprint = (stored?: StoredValue): string =>
+    `${stored?.modRevision} ${stored?.version} ${stored?.value}`;
   const keys = [...new Set([...copy.keys(), ...store.keys()])];
   const differing = keys.filter((key) => fingerprint(copy.get(key)) !== fingerprint(store.get(key)));
   checkNone(`keys differ between ${name} and the store`, differing);
@@ -44,5 +45,6 @@ export function checkEqual(name: string, copy: Contents, store: Contents): void 
 
 /** @throws {Error} The list isn't empty. */
 export function checkNone(what: string, problems: readonly string[]): void {
-  if (problems.length > 0) throw new Error(`${problems.length} ${what}, such as ${problems.slice(0, 3).join(", ")}`);
+  if (problems.length > 0)
+    throw new Error(`${problems.length} ${what}, such as ${problems.slice(0, 3).join(", ")}`);
 }

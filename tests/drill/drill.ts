@@ -56,7 +56,9 @@ const command: Command = new Command("npm run drill --")
   .addOption(
     new Option("--runs <number>", "play each cell so often, and print the medians").argParser(wholeNumber),
   )
-  .addOption(randomPlanOption("--seed <number>", "the topology and events that this seed draws").conflicts("minutes"))
+  .addOption(
+    randomPlanOption("--seed <number>", "the topology and events that this seed draws").conflicts("minutes"),
+  )
   .addOption(randomPlanOption("--minutes <number>", "begin runs with new seeds for so long"))
   .option("--keep", "keep the logs and data of all runs, not only of those that fail")
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2));
@@ -70,7 +72,9 @@ async function main(flags: Flags): Promise<void> {
   const { runs = 1, minutes } = flags;
   if (runs === 0) command.error("--runs must be at least 1.");
   const plans =
-    minutes === undefined ? Array.from({ length: runs }, () => fixedPlans(flags)).flat() : randomPlans(minutes);
+    minutes === undefined
+      ? Array.from({ length: runs }, () => fixedPlans(flags)).flat()
+      : randomPlans(minutes);
   const onKept = flags.keep === true ? (directory: string) => print(`Kept in ${directory}`) : undefined;
   const failures: string[] = [];
   const cells: Cell[] = [];

@@ -28,7 +28,9 @@ export const EVENT_SCRIPTS: Readonly<Record<EventName, (scenario: Scenario) => P
   async pause(scenario) {
     const victim = await chooseVictim(scenario);
     scenario.failure?.clients.ignoreClientOn(victim);
-    await freeze(scenario, scenario.installation.unitsOn([victim]), () => checkServesWithout(scenario, victim));
+    await freeze(scenario, scenario.installation.unitsOn([victim]), () =>
+      checkServesWithout(scenario, victim),
+    );
   },
 
   async partition(scenario) {
@@ -161,7 +163,9 @@ export const EVENT_SCRIPTS: Readonly<Record<EventName, (scenario: Scenario) => P
     await installation.destroy(installation.machines.filter((machine) => machine !== survivor));
     const keptRevision = await recoverAt(scenario, survivor);
     if (keptRevision < revision)
-      scenario.findings.push(`loss: revision ${revision} was backed up, but the recovery keeps only ${keptRevision}`);
+      scenario.findings.push(
+        `loss: revision ${revision} was backed up, but the recovery keeps only ${keptRevision}`,
+      );
     await bootEmptyMachines(scenario, survivor);
     if (survivor.site === "west") return;
     // The members' flags have made the first site the voting site again. For this case, `quorate recover` advises a site switch.

@@ -35,7 +35,9 @@ export function unexpectedResults(cell: Cell, list = EXPECTED_FAILURES): string[
 }
 
 export function knownFaultsIn(cell: Cell): string[] {
-  return entriesFor(cell, EXPECTED_FAILURES).flatMap((entry) => (hasOccurred(entry, cell) ? entry.fault : []));
+  return entriesFor(cell, EXPECTED_FAILURES).flatMap((entry) =>
+    hasOccurred(entry, cell) ? entry.fault : [],
+  );
 }
 
 function entriesFor({ topology, event }: Cell, list: readonly ExpectedFailure[]): ExpectedFailure[] {

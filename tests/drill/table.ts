@@ -26,7 +26,12 @@ const SITE_EVENTS = ["switch", "failover", "failback"] as const;
 
 export const TOPOLOGIES = ["members", "services", "witness", "standby"] as const;
 /** The events in which one process or machine crashes, freezes or is isolated. */
-export const SINGLE_FAILURES = [...MACHINE_FAILURES, ...MEMBER_FAILURES, "silent-broker", ...SERVICE_FAILURES] as const;
+export const SINGLE_FAILURES = [
+  ...MACHINE_FAILURES,
+  ...MEMBER_FAILURES,
+  "silent-broker",
+  ...SERVICE_FAILURES,
+] as const;
 export const EVENTS = [
   "upgrade",
   ...SINGLE_FAILURES,

@@ -163,7 +163,10 @@ describe("a client's wait", () => {
   });
 
   it("includes the lag of a watcher, and of a job that others overtake", () => {
-    const [watch, worker] = [new Deliveries(new ApplicationPart("watch")), new Deliveries(new ApplicationPart("worker"))];
+    const [watch, worker] = [
+      new Deliveries(new ApplicationPart("watch")),
+      new Deliveries(new ApplicationPart("worker")),
+    ];
     now = 10_500;
     for (const deliveries of [watch, worker]) for (const write of [1, 2]) deliveries.expect(write);
     worker.arrive(2);

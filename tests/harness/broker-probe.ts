@@ -54,7 +54,10 @@ export class BrokerProbe implements AsyncDisposable {
       return this.connection.publish(attempt.subject, attempt.payload ?? new Uint8Array(0), reply);
     }
     const { subject, queue } = attempt;
-    this.connection.subscribe(subject, { ...(queue !== NO_QUEUE_GROUP && { queue }), callback: () => undefined });
+    this.connection.subscribe(subject, {
+      ...(queue !== NO_QUEUE_GROUP && { queue }),
+      callback: () => undefined,
+    });
   }
 
   async #watch(): Promise<void> {
@@ -66,7 +69,9 @@ export class BrokerProbe implements AsyncDisposable {
       // A member's NATS proxy adds this prefix to the subjects that it wants the broker to refuse.
       const subject = context.subject.replace(/^not-your-inbox\./, "");
       this.#denied.add(
-        describeAttempt(operation === "publish" ? { operation, subject } : { operation: "subscribe", subject, queue }),
+        describeAttempt(
+          operation === "publish" ? { operation, subject } : { operation: "subscribe", subject, queue },
+        ),
       );
     }
   }

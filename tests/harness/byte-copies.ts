@@ -4,7 +4,11 @@ type Method = (this: Bytes, ...parameters: never[]) => unknown;
 const TYPED_ARRAY = Object.getPrototypeOf(Uint8Array.prototype) as object;
 
 /** The functions that copy or move bytes in JavaScript: each with its owner, its name, and a function that returns the bytes it reads. */
-const COPY_FUNCTIONS: readonly (readonly [object, string, (self: Bytes, parameters: unknown[]) => unknown])[] = [
+const COPY_FUNCTIONS: readonly (readonly [
+  object,
+  string,
+  (self: Bytes, parameters: unknown[]) => unknown,
+])[] = [
   [TYPED_ARRAY, "set", (_self, [source]) => source],
   [TYPED_ARRAY, "slice", (self, bounds) => self.subarray(...(bounds as number[]))],
   [TYPED_ARRAY, "copyWithin", (self, bounds) => self.subarray(...(bounds.slice(1) as number[]))],

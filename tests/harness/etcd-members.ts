@@ -51,7 +51,9 @@ export class EtcdMembers implements AsyncDisposable {
 
   #flagsOf(name: string, dataDir: string): string[] {
     const { flags } = this.members.planOf(name);
-    const etcdFlags = flags.filter((flag, index) => !`${flag} ${flags[index - 1]}`.includes("--listen-nats-url"));
+    const etcdFlags = flags.filter(
+      (flag, index) => !`${flag} ${flags[index - 1]}`.includes("--listen-nats-url"),
+    );
     return [...etcdFlags, ...this.flags, "--data-dir", dataDir];
   }
 }

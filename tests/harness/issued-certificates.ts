@@ -33,7 +33,14 @@ export class IssuedCertificates {
 
   /** @throws {Error} The command failed. */
   async certs(command: string, ...args: readonly string[]): Promise<void> {
-    const nodeArgs = [serviceMain("quorate"), "certs", command, "--dir", join(this.directory, "certs"), ...args];
+    const nodeArgs = [
+      serviceMain("quorate"),
+      "certs",
+      command,
+      "--dir",
+      join(this.directory, "certs"),
+      ...args,
+    ];
     const { exitCode, stderr } = await run(nodeExecutable, nodeArgs, { timeoutMs: 60_000 });
     if (exitCode !== 0) throw new Error(`quorate certs ${command} failed: ${stderr}`);
   }

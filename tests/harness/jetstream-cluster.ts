@@ -40,7 +40,10 @@ export class JetStreamCluster implements AsyncDisposable {
     const directory = await temporaryDirectory("jetstream");
     const members = 3;
     const ports = await freePorts(2 * members);
-    const routes = Array.from({ length: members }, (_, index) => `"nats://127.0.0.1:${ports[2 * index + 1]}"`);
+    const routes = Array.from(
+      { length: members },
+      (_, index) => `"nats://127.0.0.1:${ports[2 * index + 1]}"`,
+    );
     const started = routes.map((_, index) => {
       const name = nameOf(index);
       mkdirSync(join(directory.path, name));
@@ -114,5 +117,8 @@ function nameOf(index: number): string {
 async function canSync(program: string): Promise<boolean> {
   const { stdout, stderr } = await run(program, ["--version"], { timeoutMs: 5000 });
   const [, major, minor] = /v(\d+)\.(\d+)/.exec(stdout + stderr) ?? [];
-  return Number(major) > FIRST_SYNCING_VERSION[0] || (Number(major) === FIRST_SYNCING_VERSION[0] && Number(minor) >= FIRST_SYNCING_VERSION[1]);
+  return (
+    Number(major) > FIRST_SYNCING_VERSION[0] ||
+    (Number(major) === FIRST_SYNCING_VERSION[0] && Number(minor) >= FIRST_SYNCING_VERSION[1])
+  );
 }

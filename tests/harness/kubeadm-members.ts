@@ -52,7 +52,10 @@ export class KubeadmMembers implements AsyncDisposable {
     const directory = await temporaryDirectory("kubeadm");
     writeCertificates(directory.path);
     const ports = await freePorts(9);
-    const nodes = [0, 1, 2].map((index) => ({ name: `cp${index + 1}`, ports: ports.slice(3 * index, 3 * index + 3) }));
+    const nodes = [0, 1, 2].map((index) => ({
+      name: `cp${index + 1}`,
+      ports: ports.slice(3 * index, 3 * index + 3),
+    }));
     const initialMembers = nodes.map(({ name, ports }) => `${name}=https://127.0.0.2:${ports[1]}`).join();
     const members = nodes.map(({ name, ports }) => {
       const flags = kubeadmFlags().map((flag) =>

@@ -42,7 +42,12 @@ export class LinkedBrokers implements AsyncDisposable {
    * @param logs For the brokers' output.
    * @param tls With it, the brokers demand certificates from services and from each other.
    */
-  static async start(count: number, directory: string, logs: string, tls?: BrokerTls): Promise<LinkedBrokers> {
+  static async start(
+    count: number,
+    directory: string,
+    logs: string,
+    tls?: BrokerTls,
+  ): Promise<LinkedBrokers> {
     const program = findNatsServer();
     if (program === undefined) throw new Error("Cannot start brokers: nats-server is not installed");
     const ports = await freePorts(2 * count);
@@ -72,7 +77,10 @@ export class LinkedBrokers implements AsyncDisposable {
         tls,
       };
       writeFileSync(path, brokerConfig({ name, listenUrl: url, routes: cluster }) + clientTlsText(tls));
-      const process = new ManagedProcess({ command: [program, "-c", path], logPath: join(logs, `${name}.log`) });
+      const process = new ManagedProcess({
+        command: [program, "-c", path],
+        logPath: join(logs, `${name}.log`),
+      });
       process.start();
       brokers.push({ name, clientPort, url, process });
     }

@@ -81,7 +81,12 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     const directory = await temporaryDirectory("linked");
     const logs = join(directory.path, "logs");
     for (const path of [logs, join(directory.path, "members")]) mkdirSync(path, { recursive: true });
-    const brokers = await LinkedBrokers.start(options.brokers, directory.path, logs, tlsFiles(options, "peer"));
+    const brokers = await LinkedBrokers.start(
+      options.brokers,
+      directory.path,
+      logs,
+      tlsFiles(options, "peer"),
+    );
     const cluster = new LinkedCluster(options, directory, brokers);
     try {
       await cluster.#startAll();
@@ -110,7 +115,13 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     const brokers = this.brokers.brokers.map(({ name, url, process }) => {
       return { service: "nats-server", name, url, ...pidAndCommand(process) } as const;
     });
-    return [...brokers, ...this.#services.map(({ supervised, ...description }) => ({ ...description, ...pidAndCommand(supervised) }))];
+    return [
+      ...brokers,
+      ...this.#services.map(({ supervised, ...description }) => ({
+        ...description,
+        ...pidAndCommand(supervised),
+      })),
+    ];
   }
 
   get members(): readonly string[] {
@@ -245,7 +256,9 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     // From now on, a member without data has lost them and must not vote like a new member.
     for (const [index, { name, memberId }] of this.#initialMembers.entries()) {
       const url = await this.#urlOf(name, index);
-      this.supervisorOf(name).replan({ command: this.#nodeCommand(name, memberId, url, this.#initialClusterFlags("existing")) });
+      this.supervisorOf(name).replan({
+        command: this.#nodeCommand(name, memberId, url, this.#initialClusterFlags("existing")),
+      });
     }
   }
 
@@ -301,7 +314,11 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   async #startFanout(name: string): Promise<void> {
     const urls = await this.#allUrls(name);
     const flags = ["--name", name, "--cluster", NAME, "--nats-url", urls, ...brokerLogin(this.options)];
-    this.#startService({ service: "watch-fanout", name }, [nodeExecutable, serviceMain("watch-fanout"), ...flags]);
+    this.#startService({ service: "watch-fanout", name }, [
+      nodeExecutable,
+      serviceMain("watch-fanout"),
+      ...flags,
+    ]);
   }
 
   async #startGateway(name: string, index: number): Promise<void> {

@@ -84,7 +84,12 @@ export class MemberCluster implements AsyncDisposable {
     const scheme = options.isEncrypted === true || certificates !== undefined ? "https" : "http";
     const peerScheme = options.isEncrypted === "peers" ? "https" : scheme;
     const endpoints = Array.from({ length: options.members + spare }, (_, index) => {
-      const [client, peer, nats, direct] = ports.slice(PORTS_PER_MEMBER * index) as [number, number, number, number];
+      const [client, peer, nats, direct] = ports.slice(PORTS_PER_MEMBER * index) as [
+        number,
+        number,
+        number,
+        number,
+      ];
       return {
         name: `m${index + 1}`,
         address: `127.0.0.1:${client}`,
@@ -164,7 +169,9 @@ export class MemberCluster implements AsyncDisposable {
   /** Returns the leader, once all initial members are serving, agree on it and know each other's addresses. */
   async leader(): Promise<string> {
     const tls = clientTls(this.options.certificates);
-    const clients = this.initialMembers.map((name) => new EtcdClient({ address: this.planOf(name).address, tls }));
+    const clients = this.initialMembers.map(
+      (name) => new EtcdClient({ address: this.planOf(name).address, tls }),
+    );
     try {
       return await eventually("the members to agree on a leader", { withinMs: ALL_SERVE_MS }, async () => {
         const statuses = await Promise.all(clients.map((client) => client.status(1000)));
@@ -263,7 +270,10 @@ export class MemberCluster implements AsyncDisposable {
   }
 
   /** Runs a member that is expected to end soon by itself. */
-  runToEnd(args: readonly string[], environment: Readonly<Record<string, string>> = {}): Promise<ProcessResult> {
+  runToEnd(
+    args: readonly string[],
+    environment: Readonly<Record<string, string>> = {},
+  ): Promise<ProcessResult> {
     return run(nodeExecutable, [this.#program, "member", ...args], {
       timeoutMs: 60_000,
       environment,
@@ -274,7 +284,11 @@ export class MemberCluster implements AsyncDisposable {
   takeover(
     name: string,
     ...commandAndFlags: readonly string[]
-  ): { readonly child: ChildProcess; readonly output: CapturedOutput; readonly ended: Promise<ProcessResult> } {
+  ): {
+    readonly child: ChildProcess;
+    readonly output: CapturedOutput;
+    readonly ended: Promise<ProcessResult>;
+  } {
     const [command = "", ...extraFlags] = commandAndFlags;
     const args = [this.#programOf(name), "takeover", command, ...this.planOf(name).flags, ...extraFlags];
     const child = spawn(nodeExecutable, args, { stdio: ["ignore", "pipe", "pipe"] });

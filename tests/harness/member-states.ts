@@ -97,7 +97,8 @@ class StatusConnections implements AsyncDisposable {
   of(member: string): Promise<NatsCaller> {
     const { cluster } = this;
     const key = this.#keyOf(member);
-    const caller = this.#open.get(key) ?? cluster.connectAsAdmin?.(member) ?? NatsCaller.connect(cluster.brokerUrl);
+    const caller =
+      this.#open.get(key) ?? cluster.connectAsAdmin?.(member) ?? NatsCaller.connect(cluster.brokerUrl);
     this.#open.set(key, caller);
     return caller;
   }
@@ -127,7 +128,11 @@ async function close(caller: Promise<NatsCaller> | undefined): Promise<void> {
   if (opened.status === "fulfilled") await opened.value?.[Symbol.asyncDispose]();
 }
 
-async function memberState(cluster: AddressedCluster, callers: StatusConnections, name: string): Promise<MemberState> {
+async function memberState(
+  cluster: AddressedCluster,
+  callers: StatusConnections,
+  name: string,
+): Promise<MemberState> {
   try {
     const caller = await callers.of(name);
     const state = await fetchState(cluster.name, caller, idOf(cluster.process(name)));

@@ -103,7 +103,9 @@ export class MemoryLoad implements Disposable {
   watch(watchers: number, keyBytes: number): Promise<string | undefined> {
     const stream = this.#open(this.#sessions[0]!, "/etcdserverpb.Watch/Watch");
     const create = () =>
-      Buffer.from(frameMessage(pb.WatchRequest.encode({ createRequest: { key: randomBytes(keyBytes) } }).finish()));
+      Buffer.from(
+        frameMessage(pb.WatchRequest.encode({ createRequest: { key: randomBytes(keyBytes) } }).finish()),
+      );
     stream.write(Buffer.concat(Array.from({ length: watchers }, create)));
     const reader = new MessageReader("", Infinity);
     let created = 0;
@@ -144,7 +146,11 @@ export class MemoryLoad implements Disposable {
   async saveSnapshot(): Promise<number> {
     let bytes = 0;
     const stream = this.#open(this.#sessions[0]!, "/etcdserverpb.Maintenance/Snapshot");
-    await waitForStatus(stream.end(frameMessage(new Uint8Array(0))), "Snapshot", ({ length }) => (bytes += length));
+    await waitForStatus(
+      stream.end(frameMessage(new Uint8Array(0))),
+      "Snapshot",
+      ({ length }) => (bytes += length),
+    );
     return bytes;
   }
 
@@ -178,7 +184,9 @@ export class MemoryLoad implements Disposable {
       const chunks: Buffer[] = [];
       const stream = this.#open(this.#sessions[sessionIndex % this.#sessions.length]!, method.path);
       try {
-        await waitForStatus(stream.end(frameMessage(method.encode(request))), method.path, (chunk) => chunks.push(chunk));
+        await waitForStatus(stream.end(frameMessage(method.encode(request))), method.path, (chunk) =>
+          chunks.push(chunk),
+        );
         return method.decode(Buffer.concat(chunks).subarray(5));
       } catch (error) {
         const { code, text } = error as CallError;
@@ -221,7 +229,11 @@ export class MemoryLoad implements Disposable {
   }
 }
 
-function waitForStatus(stream: ClientHttp2Stream, path: string, onChunk: (chunk: Buffer) => void): Promise<void> {
+function waitForStatus(
+  stream: ClientHttp2Stream,
+  path: string,
+  onChunk: (chunk: Buffer) => void,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     let status: NodeJS.Dict<unknown> = {};
     stream.on("data", onChunk).on("trailers", (trailers: NodeJS.Dict<unknown>) => (status = trailers));

@@ -29,7 +29,11 @@ export class NamedNodes implements AsyncDisposable {
 
   static async start(): Promise<NamedNodes> {
     const [natsPort, clientPort] = await freePorts(2);
-    const nodes = new NamedNodes(await temporaryDirectory("named-nodes"), natsPort!, `127.0.0.1:${clientPort}`);
+    const nodes = new NamedNodes(
+      await temporaryDirectory("named-nodes"),
+      natsPort!,
+      `127.0.0.1:${clientPort}`,
+    );
     await nodes.restartAs("prod");
     return nodes;
   }

@@ -257,7 +257,11 @@ export class Operator implements Disposable {
         )
           throw new Error(`The members are ${listed.join(", ")}`);
         for (const name of names)
-          await this.#checkMember(name, `${header?.clusterId}`, members.find((member) => member.name === name)?.ID);
+          await this.#checkMember(
+            name,
+            `${header?.clusterId}`,
+            members.find((member) => member.name === name)?.ID,
+          );
         return true;
       },
       250,

@@ -35,7 +35,9 @@ export function losePower(dataDir: string, loss: PowerLoss = {}): { bytes: numbe
   const faultsDirectory = faultsDirectoryOf(dataDir);
   const before = inventory(dataDir);
   const tornTails =
-    loss.random === undefined ? new Map<string, Buffer>() : randomTornTails(faultsDirectory, before, loss.random);
+    loss.random === undefined
+      ? new Map<string, Buffer>()
+      : randomTornTails(faultsDirectory, before, loss.random);
   const root = idOf(faultsDirectory, dataDir);
   for (const name of readdirSync(dataDir)) rmSync(join(dataDir, name), { recursive: true });
   if (root !== undefined) restore(faultsDirectory, root, dataDir, tornTails);
@@ -81,7 +83,12 @@ function newId(faultsDirectory: string, path: string): string {
   return id;
 }
 
-function restore(faultsDirectory: string, id: string, to: string, tornTails: ReadonlyMap<string, Buffer>): void {
+function restore(
+  faultsDirectory: string,
+  id: string,
+  to: string,
+  tornTails: ReadonlyMap<string, Buffer>,
+): void {
   for (const { kind, id: child, name } of durableEntries(faultsDirectory, id)) {
     const path = join(to, name);
     if (kind === "d") {

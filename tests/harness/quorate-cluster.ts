@@ -256,7 +256,9 @@ export class QuorateCluster implements AsyncDisposable {
   async #killAll(): Promise<boolean> {
     const { supervisor, processes } = this.#description();
     if (supervisor === undefined) return true;
-    const stopped = Promise.all(processes.map(({ name }) => this.#requestSupervisor({ command: "kill", name })))
+    const stopped = Promise.all(
+      processes.map(({ name }) => this.#requestSupervisor({ command: "kill", name })),
+    )
       .then(() => this.#requestSupervisor({ command: "stop" }))
       .then(
         ({ ok }) => ok,

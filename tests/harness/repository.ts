@@ -5,7 +5,8 @@ import { dirname, join } from "node:path";
 export const repositoryRoot = ((): string => {
   let directory = __dirname;
   while (!existsSync(join(directory, "nx.json"))) {
-    if (directory === dirname(directory)) throw new Error(`Cannot find the workspace root above ${__dirname}`);
+    if (directory === dirname(directory))
+      throw new Error(`Cannot find the workspace root above ${__dirname}`);
     directory = dirname(directory);
   }
   return directory;

@@ -38,10 +38,7 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
     for (const { name, flags, environment, natsUrl } of this.members.plans)
       this.members.replan(name, {
         environment,
-        flags: [
-          ...flags.filter((arg) => !["--listen-nats-url", natsUrl].includes(arg)),
-          `--nats-url=${url}`,
-        ],
+        flags: [...flags.filter((arg) => !["--listen-nats-url", natsUrl].includes(arg)), `--nats-url=${url}`],
       });
   }
 
@@ -80,7 +77,11 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
   }
 
   /** Runs `quorate recover --yes` on the machine of a member. */
-  recover(name: string, program = serviceMain("quorate"), ...flags: readonly string[]): Promise<ProcessResult> {
+  recover(
+    name: string,
+    program = serviceMain("quorate"),
+    ...flags: readonly string[]
+  ): Promise<ProcessResult> {
     const args = ["recover", "--yes", "--data-dir", this.pathOf(name), ...this.operator.login, ...flags];
     return run(nodeExecutable, [program, ...args], { timeoutMs: 90_000 });
   }

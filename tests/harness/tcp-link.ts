@@ -107,7 +107,8 @@ export class TcpLink implements AsyncDisposable {
   async #accept(client: Socket): Promise<void> {
     client.on("error", () => undefined);
     const isRefused =
-      this.#isRefusedPort !== undefined && (await this.#isRefusedPort(client.remotePort ?? 0).catch(() => true));
+      this.#isRefusedPort !== undefined &&
+      (await this.#isRefusedPort(client.remotePort ?? 0).catch(() => true));
     if (isRefused || this.#isCut || client.destroyed) return void client.destroy();
     const upstream = connect(this.targetPort, "127.0.0.1");
     const connection = new Connection(client, upstream, { ...this.#shapes }, () =>
@@ -142,7 +143,10 @@ class Connection {
   ) {
     this.clientPort = client.remotePort ?? 0;
     for (const socket of [client, upstream]) socket.setNoDelay(true).on("error", () => undefined);
-    this.#pipes = { forth: new Pipe(client, upstream, shapes.forth), back: new Pipe(upstream, client, shapes.back) };
+    this.#pipes = {
+      forth: new Pipe(client, upstream, shapes.forth),
+      back: new Pipe(upstream, client, shapes.back),
+    };
     client.once("close", () => {
       if (this.#isAbandoned || upstream.destroyed) onClosed();
     });

@@ -57,6 +57,8 @@ export async function untilNoted(cluster: SecuredMembers, store: string): Promis
   const { raftIndex } = await operator.until("m1 to tell its status", () => operator.client("m1").status());
   await operator.until(`both members to note entry ${raftIndex}`, async () => {
     const notes = notesOf(join(store, await untilOneObject(cluster, store)));
-    return notes.filter(({ committed }) => committed.index >= Number(raftIndex)).length === BOTH_MEMBERS.length;
+    return (
+      notes.filter(({ committed }) => committed.index >= Number(raftIndex)).length === BOTH_MEMBERS.length
+    );
   });
 }

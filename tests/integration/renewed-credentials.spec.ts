@@ -109,7 +109,11 @@ it("an empty, half-written or missing file leaves the last secret in use, and is
   const [old, next] = [withKey(), withKey()];
   write(old.secret);
   await start(old.config);
-  for (const corrupt of [() => write(""), () => write(next.secret.slice(0, 30)), () => rmSync(at("secret"))]) {
+  for (const corrupt of [
+    () => write(""),
+    () => write(next.secret.slice(0, 30)),
+    () => rmSync(at("secret")),
+  ]) {
     corrupt();
     await broker.restart();
     expect(await respondedAt()).toBe(old.login);

@@ -2,7 +2,11 @@ import { claimObject, openWitnessStore, readNotes, type WitnessStore } from "@qu
 
 import { useAwsEnvironment } from "../../libs/backup/testing/aws-environment";
 import { startMockS3, type MockS3, type S3Quirks } from "../../libs/witness/testing/mock-s3";
-import { describeWitnessStore, NEVER_ABORTED, testAsVoters } from "../../libs/witness/testing/witness-store.contract";
+import {
+  describeWitnessStore,
+  NEVER_ABORTED,
+  testAsVoters,
+} from "../../libs/witness/testing/witness-store.contract";
 import { S3_CREDENTIALS } from "../harness/object-storage";
 
 useAwsEnvironment(S3_CREDENTIALS);

@@ -4,7 +4,11 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { claimObject, openWitnessStore, type WitnessStore } from "@quorate/witness";
 
-import { describeWitnessStore, NEVER_ABORTED, testAsVoters } from "../../libs/witness/testing/witness-store.contract";
+import {
+  describeWitnessStore,
+  NEVER_ABORTED,
+  testAsVoters,
+} from "../../libs/witness/testing/witness-store.contract";
 
 /** Each user's own group has the same number. None of these needs an entry in /etc/passwd. */
 const USERS = [61_001, 61_002] as const;

@@ -35,7 +35,9 @@ describe("the chart with two members and a witness", () => {
 
   scene.step("replaces a member whose volume is deleted", async () => {
     await release.kubectl(`delete pvc/data-${NAME}-0 pod/${NAME}-0`);
-    await until("a new member", async () => (await release.members()).every(({ id }) => id !== initialMembers[0]));
+    await until("a new member", async () =>
+      (await release.members()).every(({ id }) => id !== initialMembers[0]),
+    );
     expect(await untilProtected()).toEqual([expect.any(String), initialMembers[1]]);
   });
 });

@@ -134,7 +134,9 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
 
   scene.step("replaces a member whose volume is deleted, and doesn't restore it again", async () => {
     await release.kubectl(`delete pvc/data-${NAME}-1 pod/${NAME}-1`);
-    await until("a new member", async () => (await release.members()).every(({ id }) => id !== initialMembers[1]));
+    await until("a new member", async () =>
+      (await release.members()).every(({ id }) => id !== initialMembers[1]),
+    );
     expect(await release.untilSettled(3)).toEqual([initialMembers[0], expect.any(String), initialMembers[2]]);
     expect(await release.kubectl(`logs ${NAME}-1 -c member`)).not.toContain("restored the backup");
   });

@@ -24,7 +24,11 @@ const SEED_MS_MAX = 180_000;
 const SPECS_MS_MAX = 600_000;
 
 /** Runs `mutant` in one suite. @returns `undefined`: it survived. */
-export async function runMutant(mutant: Mutant, suite: Suite, seeds: number): Promise<MutantDetection | undefined> {
+export async function runMutant(
+  mutant: Mutant,
+  suite: Suite,
+  seeds: number,
+): Promise<MutantDetection | undefined> {
   return suite === "simulation" ? runAgainstSeeds(mutant, seeds) : runAgainstSpecs(mutant, suite);
 }
 

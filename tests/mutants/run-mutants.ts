@@ -61,7 +61,8 @@ async function main(): Promise<void> {
   const jobs = Number(values.jobs);
   if (!(seeds >= 1) || !(jobs >= 1)) throw new TypeError("--seeds and --jobs are numbers from 1 on");
   const { specs: specsOnly, markdown, caught: caughtFile, failures: failuresFile } = values;
-  const alreadyCaught = caughtFile && existsSync(caughtFile) ? readFileSync(caughtFile, "utf8").split("\n") : [];
+  const alreadyCaught =
+    caughtFile && existsSync(caughtFile) ? readFileSync(caughtFile, "utf8").split("\n") : [];
   const remaining = chosen.filter(({ name }) => !alreadyCaught.includes(name));
   await runAll(remaining, { seeds, jobs, specsOnly, markdown, caughtFile, failuresFile });
 }
@@ -91,7 +92,8 @@ async function runAll(mutants: readonly Mutant[], options: Options): Promise<voi
       results.push(result);
       console.log(formatResult(result));
       if (failuresFile && !isCaught(result)) appendFileSync(failuresFile, `${formatResult(result)}\n`);
-      if (caughtFile && isCaught(result) && !result.wasMissedBySimulation) appendFileSync(caughtFile, `${mutant.name}\n`);
+      if (caughtFile && isCaught(result) && !result.wasMissedBySimulation)
+        appendFileSync(caughtFile, `${mutant.name}\n`);
     }
   };
   await Promise.all(Array.from({ length: jobs }, work));

@@ -137,7 +137,10 @@ class Bench {
     await this.traffic.run(seconds);
     this.note("agent: peak MiB", peakMemoryMib(this.agent.pid!).toFixed(0));
     const killedAt = performance.now();
-    await Promise.all([this.agent.kill(), ...this.members.initialMembers.map((name) => this.members.kill(name))]);
+    await Promise.all([
+      this.agent.kill(),
+      ...this.members.initialMembers.map((name) => this.members.kill(name)),
+    ]);
     await load.stop();
     const { revision } = chainTo(await this.backups(), "newest");
     const firstLost = load.acknowledged.find((write) => write.revision > revision);

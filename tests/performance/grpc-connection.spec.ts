@@ -112,7 +112,9 @@ describe("GrpcConnection", () => {
 
   it("hands over each response of a call with a stream, before the call ends", async () => {
     const responses = ["one", "x".repeat(100_000), "three"];
-    await serve({}, (stream) => echo(stream, Buffer.concat(responses.map((text) => frame(Buffer.from(text))))));
+    await serve({}, (stream) =>
+      echo(stream, Buffer.concat(responses.map((text) => frame(Buffer.from(text))))),
+    );
     const messages: string[] = [];
     await client.callForStream("/a.B/S", Buffer.from("all"), (message) => messages.push(message.toString()));
     expect(messages).toEqual(responses);

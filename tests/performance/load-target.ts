@@ -138,12 +138,16 @@ class GrpcTarget implements LoadTarget {
       ...gets.map((key) => ({ requestRange: { key } })),
     ];
     const request = TxnRequest.encode({ success }).finish();
-    return this.#calls.call("/etcdserverpb.KV/Txn", request, (response) => countFields(response, KEYS_OF_TXN));
+    return this.#calls.call("/etcdserverpb.KV/Txn", request, (response) =>
+      countFields(response, KEYS_OF_TXN),
+    );
   }
 
   #range(request: etcdserverpb.RangeRequest.$Properties): Promise<number> {
     const bytes = RangeRequest.encode(request).finish();
-    return this.#calls.call("/etcdserverpb.KV/Range", bytes, (response) => countFields(response, KEYS_OF_RANGE));
+    return this.#calls.call("/etcdserverpb.KV/Range", bytes, (response) =>
+      countFields(response, KEYS_OF_RANGE),
+    );
   }
 
   async grantLease(ttlSeconds: number): Promise<bigint> {

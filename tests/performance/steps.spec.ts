@@ -65,7 +65,8 @@ describe("the steps in all threads of three members", () => {
     limits: Steps,
     call: () => Promise<unknown>,
   ): Promise<void> {
-    const read = () => members.map((name) => readFileSync(join(directory, `${cluster.pidOf(name)}`), "latin1"));
+    const read = () =>
+      members.map((name) => readFileSync(join(directory, `${cluster.pidOf(name)}`), "latin1"));
     const calls: string[][] = [];
     for (let before = read(); calls.length < CALLS;) {
       await call();
@@ -133,7 +134,13 @@ describe("the steps in all threads of three members", () => {
     expectWatchedPutAtMost([leader], { messages: 5, clones: 0, turns: 2, writes: 6, copies: 25 }));
 
   it("don't grow for a put with a watcher at each member", () =>
-    expectWatchedPutAtMost(cluster.initialMembers, { messages: 13, clones: 0, turns: 4, writes: 17, copies: 51 }));
+    expectWatchedPutAtMost(cluster.initialMembers, {
+      messages: 13,
+      clones: 0,
+      turns: 4,
+      writes: 17,
+      copies: 51,
+    }));
 });
 
 describe("three idle members with TLS, and with the watches of Kubernetes", () => {

@@ -90,7 +90,10 @@ export class ClusterObserver {
     this.commits.onApplied(member, index);
     if (revision > this.#revision) {
       const added = [...events((this.#revision + 1) as Revision)];
-      if (member.isFull && added.some(({ kind, kv }) => kind === "put" && !this.isInMargin(decodeUtf8(kv.key))))
+      if (
+        member.isFull &&
+        added.some(({ kind, kv }) => kind === "put" && !this.isInMargin(decodeUtf8(kv.key)))
+      )
         throw new HistoryViolation(`a put succeeded at revision ${revision} during NOSPACE`);
       this.events.push(...added);
       this.#revision = revision;
@@ -100,7 +103,8 @@ export class ClusterObserver {
     if (knownHash !== undefined && knownHash !== effectHash)
       throw new HistoryViolation(`${name} differs from another member at index ${index}`);
     this.#effects.set(index, effectHash);
-    for (let nextRevision = this.revisionTimes.length; nextRevision <= revision; nextRevision += 1) this.revisionTimes.push(this.now());
+    for (let nextRevision = this.revisionTimes.length; nextRevision <= revision; nextRevision += 1)
+      this.revisionTimes.push(this.now());
     this.addToTrace(`${name} ${index} ${effectHash} ${this.now()}`);
   }
 }

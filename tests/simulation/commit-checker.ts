@@ -77,8 +77,12 @@ export class CommitChecker {
     const voted = (id: MemberId): boolean => this.memberOf(id)?.mayHaveVoted(member.id, term) === true;
     if (!this.isQuorum(voted))
       throw new HistoryViolation(`${member.name} leads term ${term}, and no quorum has voted for it`);
-    const vouched = (id: MemberId): boolean => voted(id) && !this.#unsureVotes.has(`${id} ${member.id} ${term}`);
-    if (!this.isQuorum(vouched) && !this.#configurations.some((configuration) => isVouchedIn(configuration, vouched)))
+    const vouched = (id: MemberId): boolean =>
+      voted(id) && !this.#unsureVotes.has(`${id} ${member.id} ${term}`);
+    if (
+      !this.isQuorum(vouched) &&
+      !this.#configurations.some((configuration) => isVouchedIn(configuration, vouched))
+    )
       throw new HistoryViolation(
         `${member.name} leads term ${term} by votes that may hide a committed entry`,
       );

@@ -32,7 +32,8 @@ export class CommitIndexChecker {
     if (!subject.includes(".raft.")) return;
     const { clusterId, messages } = decodePeerEnvelope(payload);
     // Ignores messages of foreign clusters, as the member does.
-    if (clusterId === this.start.log.start.identity.clusterId) messages.forEach((message) => this.#onMessage(message));
+    if (clusterId === this.start.log.start.identity.clusterId)
+      messages.forEach((message) => this.#onMessage(message));
   }
 
   /** Observes messages to the log thread. */
@@ -77,11 +78,13 @@ export class CommitIndexChecker {
         const { term, previous, entries, commit } = message;
         const match = previous.index + entries.length;
         if (term > this.#leaderMatch.term) this.#leaderMatch = { term, index: match };
-        else if (term === this.#leaderMatch.term) this.#leaderMatch.index = Math.max(this.#leaderMatch.index, match);
+        else if (term === this.#leaderMatch.term)
+          this.#leaderMatch.index = Math.max(this.#leaderMatch.index, match);
         return this.#confirm(Math.min(commit, match));
       }
       case "heartbeat":
-        if (message.term === this.#leaderMatch.term) this.#confirm(Math.min(message.commit, this.#leaderMatch.index));
+        if (message.term === this.#leaderMatch.term)
+          this.#confirm(Math.min(message.commit, this.#leaderMatch.index));
         return;
       case "install-snapshot":
         return this.#confirm(message.snapshot.index);

@@ -132,7 +132,10 @@ function unneededValues({ store, stateMachine }: AppliedState): number {
   let count = 0;
   using events = store.scan("event", new Uint8Array(0), undefined);
   for (let row = events.next(); row !== undefined; row = events.next())
-    if (retainedLargeValue(row.key, row.value, compactRevision) !== undefined && !needed.has(bytesToHex(row.key)))
+    if (
+      retainedLargeValue(row.key, row.value, compactRevision) !== undefined &&
+      !needed.has(bytesToHex(row.key))
+    )
       count += 1;
   return count;
 }

@@ -201,7 +201,8 @@ export class DurabilityChecker {
   }
 
   #applying(entries: readonly Entry[]): void {
-    for (const { type, index } of entries) if (type === "configuration") this.#pendingConfigurationIndex = index;
+    for (const { type, index } of entries)
+      if (type === "configuration") this.#pendingConfigurationIndex = index;
     const { term, index } = entries.at(-1)!;
     this.listeners.committed({ term, index });
   }
@@ -209,7 +210,8 @@ export class DurabilityChecker {
   #writing({ id, write }: Extract<LogWriterMessage, { kind: "write" }>): void {
     const { restart, truncateFrom, entries, hardState } = write;
     if (restart?.keepsEntries === false) this.#last = restart.snapshot;
-    if (restart !== undefined || (truncateFrom ?? Infinity) <= this.#lastConfigurationIndex) this.#lastConfigurationIndex = 0;
+    if (restart !== undefined || (truncateFrom ?? Infinity) <= this.#lastConfigurationIndex)
+      this.#lastConfigurationIndex = 0;
     const end = truncateFrom ?? entries[0]?.index ?? Infinity;
     if ((this.#changes.at(-1) ?? 0) >= end) this.#changes = this.#changes.filter((index) => index < end);
     if (restart?.keepsEntries === false) this.#changes = [];
@@ -301,7 +303,8 @@ export class DurabilityChecker {
   #undurable(message: Message): string | undefined {
     const { kind, term } = message;
     if (kind === "pre-vote" || kind === "pre-vote-response") return undefined; // its term is one that nobody has entered
-    const isOutstanding = (matches: (write: OutstandingWrite) => boolean): boolean => this.#outstanding.some(matches);
+    const isOutstanding = (matches: (write: OutstandingWrite) => boolean): boolean =>
+      this.#outstanding.some(matches);
     if (term === this.#written.term && isOutstanding(({ isNewTerm }) => isNewTerm)) return `term ${term}`;
     if (
       kind === "vote-response" &&

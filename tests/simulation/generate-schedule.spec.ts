@@ -27,8 +27,10 @@ describe("a drawn schedule", () => {
       { length: 50 },
       (_, seed) => new Set(generateSchedule(seed, OPTIONS).map(({ kind }) => kind)),
     );
-    for (const kind of RANDOM_FAULT_KINDS) expect(kinds.filter((seedKinds) => seedKinds.has(kind)).length).toBeGreaterThan(2);
-    for (const seedKinds of kinds) expect(RANDOM_FAULT_KINDS.every((kind) => seedKinds.has(kind))).toBe(false);
+    for (const kind of RANDOM_FAULT_KINDS)
+      expect(kinds.filter((seedKinds) => seedKinds.has(kind)).length).toBeGreaterThan(2);
+    for (const seedKinds of kinds)
+      expect(RANDOM_FAULT_KINDS.every((kind) => seedKinds.has(kind))).toBe(false);
   });
 
   it("has the same faults with and without an operator", () => {

@@ -8,7 +8,11 @@ import {
   type ScheduleItem,
   type Victim,
 } from "./schedule";
-import { generateDataLossScenario, generateWitnessFaults, type WITNESS_FAULTS } from "./generate-witness-faults";
+import {
+  generateDataLossScenario,
+  generateWitnessFaults,
+  type WITNESS_FAULTS,
+} from "./generate-witness-faults";
 import { OPERATOR_ACTIONS } from "./simulated-operator";
 import { randomStream } from "./streams";
 import { generateScenario } from "./scenarios";
@@ -69,7 +73,11 @@ const FAULT_GENERATORS: { readonly [K in RandomFaultKind]: FaultGenerator<K> } =
   pause: (prng) => ({ victim: randomChance(prng, 0.3) ? "leader" : randomVictim(prng) }),
   "foreign-cluster": (prng) => ({ pick: randomChoice(prng) }),
   "crash-watching": (prng) => ({ pick: randomInteger(prng, 1, 15) }),
-  "sync-error": (prng) => ({ victim: randomVictim(prng), disk: randomDisk(prng), reaches: randomChance(prng, 0.5) }),
+  "sync-error": (prng) => ({
+    victim: randomVictim(prng),
+    disk: randomDisk(prng),
+    reaches: randomChance(prng, 0.5),
+  }),
   "disk-full": (prng) => ({ victim: randomVictim(prng) }),
   "slow-sync": (prng) => ({
     victim: randomVictim(prng),
@@ -110,11 +118,16 @@ const FREQUENT_FAULT_KINDS: readonly RandomFaultKind[] = ["crash", "crash", "cra
 /** Generates all events of a seed: the kinds of faults, their times, targets and lengths, and the operators' actions. */
 export function generateSchedule(seed: number, options: ScheduleOptions): Schedule {
   const { hasWitness = false, losesLogs, endMs } = options;
-  const dataLossScenario = hasWitness && losesLogs ? generateDataLossScenario(randomStream(seed, "damage"), endMs) : undefined;
+  const dataLossScenario =
+    hasWitness && losesLogs ? generateDataLossScenario(randomStream(seed, "damage"), endMs) : undefined;
   const items: ScheduleItem[] = [
-    ...(dataLossScenario ?? generateScenario(seed, options) ?? generateFaults(randomStream(seed, "faults"), options)),
+    ...(dataLossScenario ??
+      generateScenario(seed, options) ??
+      generateFaults(randomStream(seed, "faults"), options)),
     ...generateOperations(randomStream(seed, "operations"), options),
-    ...(hasWitness && dataLossScenario === undefined ? generateWitnessFaults(randomStream(seed, "witness"), endMs) : []),
+    ...(hasWitness && dataLossScenario === undefined
+      ? generateWitnessFaults(randomStream(seed, "witness"), endMs)
+      : []),
   ];
   items.push(...generateUpsets(randomStream(seed, "upsets"), items, options));
   return items.sort((left, right) => left.atMs - right.atMs);
@@ -127,7 +140,9 @@ function generateFaults(prng: Prng, options: ScheduleOptions): ScheduleItem[] {
     items.push({ atMs: 0, forMs: 0, kind: "network-quality", ...randomNetworkQuality(prng) });
   // Swarm testing: each seed has its own subset of faults, because some faults hide the effects of others.
   const kindChance = randomPick(prng, [0.1, 0.3, 0.6]);
-  const kinds = RANDOM_FAULT_KINDS.filter((kind) => randomChance(prng, FREQUENT_FAULT_KINDS.includes(kind) ? 0.6 : kindChance));
+  const kinds = RANDOM_FAULT_KINDS.filter((kind) =>
+    randomChance(prng, FREQUENT_FAULT_KINDS.includes(kind) ? 0.6 : kindChance),
+  );
   const weighted = [...kinds, ...FREQUENT_FAULT_KINDS.filter((kind) => kinds.includes(kind))];
   const quietMsMax = randomPick(prng, [500, 2000]) * pauseFactor(options);
   // The number of faults that may overlap.
@@ -142,8 +157,15 @@ function generateFaults(prng: Prng, options: ScheduleOptions): ScheduleItem[] {
   return items;
 }
 
-function generateFault(prng: Prng, kind: RandomFaultKind, atMs: number, options: ScheduleOptions): ScheduleItem {
-  const { forMs = randomDurationMs(prng), ...parameters } = (FAULT_GENERATORS[kind] as FaultGenerator<FaultKind>)(prng, options);
+function generateFault(
+  prng: Prng,
+  kind: RandomFaultKind,
+  atMs: number,
+  options: ScheduleOptions,
+): ScheduleItem {
+  const { forMs = randomDurationMs(prng), ...parameters } = (
+    FAULT_GENERATORS[kind] as FaultGenerator<FaultKind>
+  )(prng, options);
   const fault = { kind, ...parameters } as Fault;
   return { atMs, forMs: Math.min(forMs, options.endMs - atMs), ...fault };
 }
@@ -160,8 +182,13 @@ function generateOperations(prng: Prng, options: ScheduleOptions): ScheduleItem[
       items.push({ atMs, forMs: 0, ...fault() });
   };
   if (operated)
-    addRepeatedly(100, 1500, () => ({ kind: "order", action: randomPick(prng, OPERATOR_ACTIONS), pick: randomChoice(prng) }));
-  if (mixesBuilds) addRepeatedly(300, 2500 * pauseFactor(options), () => ({ kind: "roll", pick: randomChoice(prng) }));
+    addRepeatedly(100, 1500, () => ({
+      kind: "order",
+      action: randomPick(prng, OPERATOR_ACTIONS),
+      pick: randomChoice(prng),
+    }));
+  if (mixesBuilds)
+    addRepeatedly(300, 2500 * pauseFactor(options), () => ({ kind: "roll", pick: randomChoice(prng) }));
   // Sometimes compacts at a revision close to the current one, so that slow watchers fall behind it.
   if (compacts) addRepeatedly(100, 2000, () => ({ kind: "compact", behind: randomInteger(prng, 0, 20) }));
   return items;
@@ -178,7 +205,9 @@ function generateUpsets(prng: Prng, items: Schedule, { endMs, losesLogs }: Sched
     const atMs = Math.max(1, item.atMs - (state === "log-lost" ? 1 : randomInteger(prng, 10, 250)));
     const skip = state === "held" && item.action === "replace" ? 1 : 0;
     const forMs = Math.min(randomInteger(prng, 1000, 3500), endMs - atMs);
-    return [{ atMs, forMs, kind: "upset", victim: randomChoice(prng), state, skip, pick: randomChoice(prng) }];
+    return [
+      { atMs, forMs, kind: "upset", victim: randomChoice(prng), state, skip, pick: randomChoice(prng) },
+    ];
   });
 }
 

@@ -65,7 +65,12 @@ function randomHalfFault(prng: Prng): Fault {
   const how = randomPick(prng, ["crash", "cut", "cut-with-gateway"] as const);
   const afterMs = randomInteger(prng, 0, randomPick(prng, [1, 10, 100]));
   const move = { afterMs, address: `file:///store${randomChoice(prng)}` };
-  return { kind: "lose-half", how, pick: randomChoice(prng), ...randomPick(prng, [{}, {}, { afterMs }, move, move]) };
+  return {
+    kind: "lose-half",
+    how,
+    pick: randomChoice(prng),
+    ...randomPick(prng, [{}, {}, { afterMs }, move, move]),
+  };
 }
 
 function randomStoreFault(prng: Prng): Fault {

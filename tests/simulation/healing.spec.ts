@@ -47,7 +47,9 @@ async function injectFaults(cluster: HealingCluster, healing: HealingHost): Prom
     if (fault === 0) for (const other of hosts) network.faults.cut(victim.name, other.name);
     else if (fault === 1) network.faults.cutOneWay(victim.name, any().name);
     else victim.crash();
-    await cluster.advance(randomInteger(prng, 0, 1) === 0 ? 100 : randomInteger(prng, 500, 2 * SPARE_AFTER_MS));
+    await cluster.advance(
+      randomInteger(prng, 0, 1) === 0 ? 100 : randomInteger(prng, 500, 2 * SPARE_AFTER_MS),
+    );
     network.faults.clear();
     victim.start();
   }
@@ -65,7 +67,10 @@ describe("a simulated cluster that heals", () => {
         const former = mount(host);
         await injectFaults(cluster, host);
         // The volume had only failed to mount. Its return hides the new one, which is a second loss if that votes already.
-        if (randomInteger(cluster.prng, 0, 3) === 0 && (cluster.isFullyHealthy || !cluster.voters.includes(host))) {
+        if (
+          randomInteger(cluster.prng, 0, 3) === 0 &&
+          (cluster.isFullyHealthy || !cluster.voters.includes(host))
+        ) {
           const wasWhole = cluster.isFullyHealthy;
           const isListed = cluster.membership!.members.some(({ id }) => id === former.id);
           if (wasWhole || (isListed && cluster.membership!.configuration.outgoing.length === 0))
@@ -159,10 +164,15 @@ describe("a simulated cluster that heals", () => {
     );
     // Only the witness hears the other cluster, and would keep the dead voter.
     cluster.network.faults.cut(cluster.leader!.name, "other");
-    const surveyResponse = sendHealMessage(followers(cluster)[1]!.member!.id, { kind: "survey", history, about: [] }, 1000, {
-      transport,
-      subjects,
-    });
+    const surveyResponse = sendHealMessage(
+      followers(cluster)[1]!.member!.id,
+      { kind: "survey", history, about: [] },
+      1000,
+      {
+        transport,
+        subjects,
+      },
+    );
     const fresh = cluster.addHost("n4", "voter");
     await cluster.until("the new machine votes", () => cluster.voters.includes(fresh));
 

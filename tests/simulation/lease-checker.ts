@@ -74,7 +74,8 @@ export class LeaseChecker {
         if (message.kind === "apply")
           for (const command of decodeLeaseCommands(message.entries))
             if (command.kind === "lease-checkpoint")
-              for (const checkpoint of command.request.checkpoints) this.#checkpoints.add(formatCheckpoint(checkpoint));
+              for (const checkpoint of command.request.checkpoints)
+                this.#checkpoints.add(formatCheckpoint(checkpoint));
         channel.tell(message);
       },
     };

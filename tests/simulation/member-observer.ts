@@ -37,7 +37,9 @@ export class MemberObserver {
   #expiring = 0;
   #isFetching = false;
 
-  constructor(private readonly dependencies: { readonly rareStates: ReachedStates; readonly clock: Pick<Clock, "now"> }) {}
+  constructor(
+    private readonly dependencies: { readonly rareStates: ReachedStates; readonly clock: Pick<Clock, "now"> },
+  ) {}
 
   /** True if NOSPACE was active for everything that was applied between the last two reports. */
   get isFull(): boolean {

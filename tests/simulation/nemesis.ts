@@ -41,13 +41,16 @@ const INJECTORS: { readonly [K in FaultKind]: FaultInjector<K> } = {
   stop: witnesses.stop,
   "lose-half": witnesses.loseHalf,
   "set-witness": ({ operator, reliesOnWitness }, { address }) =>
-    !(reliesOnWitness && address === "") && operator?.setWitness(address) === true ? NOTHING_TO_END : undefined,
+    !(reliesOnWitness && address === "") && operator?.setWitness(address) === true
+      ? NOTHING_TO_END
+      : undefined,
   roll: nodes.roll,
   join: ({ join }, { caller }) => {
     join(caller);
     return NOTHING_TO_END;
   },
-  order: ({ operator }, { action, pick }) => (operator?.act(action, pick) === true ? NOTHING_TO_END : undefined),
+  order: ({ operator }, { action, pick }) =>
+    operator?.act(action, pick) === true ? NOTHING_TO_END : undefined,
   compact: ({ compact }, { behind }) => {
     compact(behind);
     return NOTHING_TO_END;

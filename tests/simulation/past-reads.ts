@@ -33,7 +33,8 @@ export function expectPast(store: StateMachine, log: readonly Change[], revision
       ? outcome.kind === "range" &&
         formatContents(outcome.response.kvs.map(({ key, value }) => [binaryString(key), binaryString(value)]))
       : outcome.error.code;
-    const expected = revision < compactRevision ? "compacted" : formatContents([...contentsAt(log, revision)]);
+    const expected =
+      revision < compactRevision ? "compacted" : formatContents([...contentsAt(log, revision)]);
     if (read !== expected)
       throw new HistoryViolation(`revision ${revision} is read as ${String(read)}, but was ${expected}`);
   }

@@ -13,9 +13,14 @@ function clusterWith(seed: number, ...priorities: number[]): SmallCluster {
 }
 
 function moveLeader(cluster: SmallCluster, to: MemberId): void {
-  const request = encodeMembershipChangeRequest({ operation: { kind: "move-leader", to }, skipHealthCheck: false });
+  const request = encodeMembershipChangeRequest({
+    operation: { kind: "move-leader", to },
+    skipHealthCheck: false,
+  });
   const subject = cluster.subjects.node(cluster.leader.id, "membership");
-  cluster.network.connect(`mover-${hexId(to)}`).request(subject, request, { timeoutMs: 3000 }, () => undefined);
+  cluster.network
+    .connect(`mover-${hexId(to)}`)
+    .request(subject, request, { timeoutMs: 3000 }, () => undefined);
 }
 
 describe.each(SEEDS)("members with leader priorities (seed %i)", (seed) => {

@@ -51,7 +51,12 @@ export class ProcessClock {
   }
 
   setTimer(delayMs: number, task: () => void): Timer {
-    const due: PendingTimer = { at: this.now() + Math.max(0, delayMs), task, timer: undefined, cancelled: false };
+    const due: PendingTimer = {
+      at: this.now() + Math.max(0, delayMs),
+      task,
+      timer: undefined,
+      cancelled: false,
+    };
     // A task without delay isn't a timer, and runs even if the clock is stopped.
     if (delayMs <= 0) due.timer = this.time.setTimer(0, task);
     else this.#wait(due);

@@ -170,7 +170,11 @@ export class QuorumChecker {
    * Returns a function that tells which members have contacted `leader` since then, according to `times`. The leader
    * itself counts.
    */
-  #contactedSince(times: ReadonlyMap<string, number>, leader: MemberId, since: number): (id: MemberId) => boolean {
+  #contactedSince(
+    times: ReadonlyMap<string, number>,
+    leader: MemberId,
+    since: number,
+  ): (id: MemberId) => boolean {
     const { subjects } = this.dependencies;
     return (id) => id === leader || times.get(subjects.raft(id, leader))! >= since;
   }

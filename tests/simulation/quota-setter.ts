@@ -64,7 +64,10 @@ export class QuotaSetter {
  *
  * @throws {HistoryViolation}
  */
-export function expectExactQuotaUsage({ name, state, node }: SimulatedMember, { mayBeCounting = false } = {}): void {
+export function expectExactQuotaUsage(
+  { name, state, node }: SimulatedMember,
+  { mayBeCounting = false } = {},
+): void {
   // A member that has lost a part of its state has rows of different times.
   if (state === undefined || node?.isServing !== true) return;
   for (const { prefix, use } of listedQuotas(state.stateMachine, {})) {

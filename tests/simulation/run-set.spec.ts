@@ -59,7 +59,9 @@ describe("a set of seeds", () => {
     const [common, rare] = ["repair mode was left", "a leader was deposed before its first commit"] as const;
     const marks = RARE_STATES.filter((state) => state !== common && state !== rare);
     expect(setOf(399, { rareStates: marks }).shortfalls).toEqual([]);
-    expect(setOf(400, { rareStates: marks }).shortfalls).toEqual([`sometimes "${common}": never in 400 seeds`]);
+    expect(setOf(400, { rareStates: marks }).shortfalls).toEqual([
+      `sometimes "${common}": never in 400 seeds`,
+    ]);
     expect(setOf(4000, { rareStates: marks }).shortfalls).toHaveLength(2);
   });
 

@@ -1,7 +1,13 @@
 import { RANDOM_FAULT_KINDS } from "./generate-schedule";
 import { WITNESS_FAULTS } from "./generate-witness-faults";
 import { rareFaults } from "./fault-guard";
-import { seedsNeededToReach, USUAL_SEED_COUNT, RARE_STATES, WITNESS_RARE_STATES, type RareState } from "./rare-states";
+import {
+  seedsNeededToReach,
+  USUAL_SEED_COUNT,
+  RARE_STATES,
+  WITNESS_RARE_STATES,
+  type RareState,
+} from "./rare-states";
 import type { FaultCounts } from "./nemesis";
 import type { SimulationReport } from "./simulation-report";
 
@@ -82,7 +88,8 @@ export class RunSet {
     if (report.searched) this.#searched += 1;
     for (const name of CHECKED_COUNTERS) this.#sums.set(name, this.#sums.get(name)! + report[name]);
     this.#faults.push(report.faults);
-    for (const state of report.rareStates) this.#seedsByRareState.set(state, (this.#seedsByRareState.get(state) ?? 0) + 1);
+    for (const state of report.rareStates)
+      this.#seedsByRareState.set(state, (this.#seedsByRareState.get(state) ?? 0) + 1);
   }
 
   get seeds(): number {
@@ -122,12 +129,20 @@ export class RunSet {
       );
     if (this.#searched <= seeds * SEARCHED_FRACTION_MIN)
       shortfalls.push(`searched: only ${this.#searched} of ${seeds} histories`);
-    const missed = marks.filter((state) => size >= seedsNeededToReach(state) && (this.#seedsByRareState.get(state) ?? 0) === 0);
+    const missed = marks.filter(
+      (state) => size >= seedsNeededToReach(state) && (this.#seedsByRareState.get(state) ?? 0) === 0,
+    );
     const rare = rareFaults(this.#faults, faults).map((fault) => `fault ${fault}`);
-    return [...shortfalls, ...rare, ...missed.map((state) => `sometimes "${state}": never in ${seeds} seeds`)];
+    return [
+      ...shortfalls,
+      ...rare,
+      ...missed.map((state) => `sometimes "${state}": never in ${seeds} seeds`),
+    ];
   }
 
   #labelledRareStates(): Record<string, number> {
-    return Object.fromEntries([...this.#seedsByRareState].map(([state, count]) => [`sometimes "${state}"`, count]));
+    return Object.fromEntries(
+      [...this.#seedsByRareState].map(([state, count]) => [`sometimes "${state}"`, count]),
+    );
   }
 }

@@ -75,7 +75,11 @@ const SCENARIOS: readonly Scenario[] = [
       const crash = { kind: "crash", victim, powerLoss: true } as const;
       return [
         faultAt(0, 1000, { kind: "slow-sync", victim, disk: "state" }),
-        faultAt(randomInteger(prng, 100, 900), 200, { ...crash, loses: "log", pick: randomInteger(prng, 1, 20) }),
+        faultAt(randomInteger(prng, 100, 900), 200, {
+          ...crash,
+          loses: "log",
+          pick: randomInteger(prng, 1, 20),
+        }),
         faultAt(950, 1200, { kind: "isolate", victim }),
         faultAt(1500, 200, { ...crash, loses: "nothing", pick: 1 }),
       ];
@@ -90,7 +94,13 @@ const SCENARIOS: readonly Scenario[] = [
       const boundary = randomPick<Boundary>(prng, ["snapshot-staged", "snapshot-decided"]);
       return [
         faultAt(0, 1500, { kind: "isolate", victim }),
-        faultAt(1400, 1500, { kind: "crash-at", victim, boundary, skip: 0, powerLoss: randomChance(prng, 0.5) }),
+        faultAt(1400, 1500, {
+          kind: "crash-at",
+          victim,
+          boundary,
+          skip: 0,
+          powerLoss: randomChance(prng, 0.5),
+        }),
       ];
     },
   },

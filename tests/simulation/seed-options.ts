@@ -79,7 +79,10 @@ export function generateSeedOptions(seed: number): SeedOptions {
   const mixesBuilds = randomChance(prng, hasWitness ? 0.15 : 0.5);
   // A lagging anchor may miss the last lost entries, and so may the members. So a guarantee is only possible with a
   // strict anchor.
-  const losesLogs = randomChance(hasOperator ? randomStream(seed, "lost logs") : prng, hasOperator ? 0.6 : 0.8);
+  const losesLogs = randomChance(
+    hasOperator ? randomStream(seed, "lost logs") : prng,
+    hasOperator ? 0.6 : 0.8,
+  );
   const strictAnchor = (losesLogs && !hasOperator) || randomChance(prng, 0.2) || losesLogs;
   const commonMemberOptions: Omit<MemberOptions, "cacheBytesMax" | "state"> = {
     logSpeed: { turnMsMax: slow ? 60 : 4, stallChance: slow ? 0.01 : 0, stallMsMax: 3000 },

@@ -16,7 +16,9 @@ export function withSeedFlags(command: Command): Command {
   return command
     .option("--minutes <minutes>", "play new seeds for this time", parsePositiveNumber, 5)
     .addOption(
-      new Option("--seeds <count>", "play so many seeds instead").argParser(parsePositiveInteger).conflicts("minutes"),
+      new Option("--seeds <count>", "play so many seeds instead")
+        .argParser(parsePositiveInteger)
+        .conflicts("minutes"),
     )
     .option(
       "--first <seed>",

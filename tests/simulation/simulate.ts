@@ -37,13 +37,21 @@ function parseOptions(argv: readonly string[]): SimulateOptions {
       ).conflicts("first"),
     )
     .addOption(rareStates.conflicts(["minutes", "first"]).implies({ seeds: USUAL_SEED_COUNT }))
-    .option("--jobs <count>", "threads that play them", parsePositiveInteger, Math.min(2, availableParallelism()))
+    .option(
+      "--jobs <count>",
+      "threads that play them",
+      parsePositiveInteger,
+      Math.min(2, availableParallelism()),
+    )
     .parse([...argv], { from: "user" })
     .opts<SimulateOptions>();
 }
 
 /** Runs seeds in a thread until `take` has none left. An uncaught error ends the thread, and counts as a failure of its seed. */
-function runSeedsInWorker(take: () => number | undefined, onResult: (result: SeedResult) => void): Promise<void> {
+function runSeedsInWorker(
+  take: () => number | undefined,
+  onResult: (result: SeedResult) => void,
+): Promise<void> {
   let seed = take();
   return new Promise((resolve) => {
     if (seed === undefined) return resolve();

@@ -427,7 +427,8 @@ export class SimulatedMember implements CheckedMember {
     }
     if (decision.repairTarget === undefined) return;
     this.counts.repairs += 1;
-    if (!this.#hasUnrepairedLog) throw new HistoryViolation(`${this.name} lacks entries that its log never lost`);
+    if (!this.#hasUnrepairedLog)
+      throw new HistoryViolation(`${this.name} lacks entries that its log never lost`);
   }
 
   #openState(storage: MemorySnapshotStorage<StateColumn>): AppliedState {

@@ -77,7 +77,10 @@ export class SimulatedProcess {
   readonly #commitIndex: CommitIndexChecker;
   readonly #process: PausableProcess;
   readonly #proposals: ProposalChecker;
-  readonly #threads: { readonly log: SimulatedThread<LogWriterMessage>; readonly state: SimulatedThread<ApplierMessage> };
+  readonly #threads: {
+    readonly log: SimulatedThread<LogWriterMessage>;
+    readonly state: SimulatedThread<ApplierMessage>;
+  };
 
   constructor(
     private readonly options: SimulatedProcessOptions,
@@ -134,7 +137,10 @@ export class SimulatedProcess {
         reports.tell(report);
       },
     };
-    this.#threads = { log: this.#createLogThread(start, reports), state: this.#createApplyThread(start, applierReports) };
+    this.#threads = {
+      log: this.#createLogThread(start, reports),
+      state: this.#createApplyThread(start, applierReports),
+    };
     const bootNonce = prng.next();
     this.node = this.#createNode(start, observer, bootNonce);
   }
@@ -198,7 +204,10 @@ export class SimulatedProcess {
       { storage: log, anchor: keeper, reports, clock: this.#process },
     );
     actor.receive({ kind: "begin", ...decision });
-    return this.#createThread(this.options.logSpeed, this.dependencies.crashPoint.crossing("log-write", actor));
+    return this.#createThread(
+      this.options.logSpeed,
+      this.dependencies.crashPoint.crossing("log-write", actor),
+    );
   }
 
   #createApplyThread(
@@ -238,9 +247,21 @@ export class SimulatedProcess {
         mayHaveAppliedUpTo,
         firstResponseId: BigInt(Math.floor(clock.now())) * 1_000_000n + 1n,
       },
-      { state, snapshots, holdMarkers: marks, crashDetector: NO_CRASHES, reports, clock, background, written },
+      {
+        state,
+        snapshots,
+        holdMarkers: marks,
+        crashDetector: NO_CRASHES,
+        reports,
+        clock,
+        background,
+        written,
+      },
     );
-    return this.#createThread(applySpeed, this.dependencies.crashPoint.crossing("apply", failStop.actor(actor)));
+    return this.#createThread(
+      applySpeed,
+      this.dependencies.crashPoint.crossing("apply", failStop.actor(actor)),
+    );
   }
 
   /** Passes messages to `thread`. The process may end once its log starts after a snapshot. */

@@ -228,7 +228,8 @@ export class SimulatedWatchClient {
     const revision = toNumber(response.header?.revision);
     if (response.created) return this.#onCreated(watchId, revision, response.canceled);
     if (response.events.length === 0 && !response.canceled) return this.#onProgress(watchId, revision);
-    const watched = this.#watchedRanges.find((candidate) => candidate.watchId === watchId) ?? this.#cancelling.get(watchId);
+    const watched =
+      this.#watchedRanges.find((candidate) => candidate.watchId === watchId) ?? this.#cancelling.get(watchId);
     if (watched === undefined) throw new HistoryViolation(`a response for an unknown watcher: ${watchId}`);
     if (response.canceled) {
       const compactRevision = toNumber(response.compactRevision);

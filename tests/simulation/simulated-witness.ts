@@ -117,6 +117,9 @@ export class SimulatedWitness {
   }
 }
 
-function getOrCreateStore(stores: Map<string, Map<string, StoredObject>>, key: string): Map<string, StoredObject> {
+function getOrCreateStore(
+  stores: Map<string, Map<string, StoredObject>>,
+  key: string,
+): Map<string, StoredObject> {
   return stores.get(key) ?? stores.set(key, new Map()).get(key)!;
 }

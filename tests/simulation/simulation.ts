@@ -126,7 +126,9 @@ export class Simulation {
         ...this.#options,
         voters: participants.initialMembers.length,
         endMs: this.#faultsMs,
-        callers: hasWitness ? pickFewCallers([...callers.keys()], randomStream(seed, "callers")) : [...callers.keys()],
+        callers: hasWitness
+          ? pickFewCallers([...callers.keys()], randomStream(seed, "callers"))
+          : [...callers.keys()],
       });
     const cuts = new Cuts(network.faults);
     this.#nemesis = new Nemesis(this.schedule, {
@@ -157,7 +159,13 @@ export class Simulation {
   }
 
   *#steps(): Steps {
-    const { initialMembers, watchServices: watching, watchClients, disarmer, quotaSetter } = this.#participants;
+    const {
+      initialMembers,
+      watchServices: watching,
+      watchClients,
+      disarmer,
+      quotaSetter,
+    } = this.#participants;
     for (const member of initialMembers) member.start();
     for (const process of watching) process.start();
     if (this.#options.quota?.alarmClearing === "manual") disarmer.start();
@@ -223,7 +231,10 @@ export class Simulation {
       return witness?.address === "" || configuration.incoming.length % 2 === 1;
     };
     const endMs = this.#time.now() + FAULT_TOLERANCE_RETURN_MS;
-    while (!(this.#witness.isProtected(members) && haveConverged(members)) || this.#witness.mayBeClaimedLate) {
+    while (
+      !(this.#witness.isProtected(members) && haveConverged(members)) ||
+      this.#witness.mayBeClaimedLate
+    ) {
       if (members.some(needsNoWitnessKey)) return [];
       if (this.#time.now() > endMs) throw new HistoryViolation("the witness gives no reserve again");
       yield* this.#advance(100);
@@ -280,7 +291,14 @@ export class Simulation {
 
   /** Checks that the recorded histories were possible. */
   #checkHistories(): SimulationReport {
-    const { members, clients, listClients, leaseHolders: holders, watchClients, writers } = this.#participants;
+    const {
+      members,
+      clients,
+      listClients,
+      leaseHolders: holders,
+      watchClients,
+      writers,
+    } = this.#participants;
     const { revisionTimes, leadersSeenAt, compactRevision, events } = this.#observer;
     const operations = writers.flatMap((caller) => caller.operations);
     const log = toChanges(events);
@@ -301,8 +319,19 @@ export class Simulation {
     const records = watchClients.flatMap((client) => client.records);
     checkWatches(records, log, compactRevision);
     const watchesResumed = watchClients.reduce((sum, { resumed }) => sum + resumed, 0);
-    recordRareStatesInHistory(this.#rareStates, { operations, log, watches: records, watchesResumed, leadersSeenAt });
-    return { ...this.#report(operations, leaseCounts, records), searched, listElements: elements, watchesResumed };
+    recordRareStatesInHistory(this.#rareStates, {
+      operations,
+      log,
+      watches: records,
+      watchesResumed,
+      leadersSeenAt,
+    });
+    return {
+      ...this.#report(operations, leaseCounts, records),
+      searched,
+      listElements: elements,
+      watchesResumed,
+    };
   }
 
   #report(
@@ -313,7 +342,8 @@ export class Simulation {
     const { members, operator } = this.#participants;
     const acknowledged = operations.filter(isOk);
     const writes = acknowledged.filter(({ request }) => mayChange(request)).length;
-    for (const { events } of records) this.#observer.addToTrace(events.map(({ revision }) => revision).join());
+    for (const { events } of records)
+      this.#observer.addToTrace(events.map(({ revision }) => revision).join());
     for (const { returnedAt, outcome } of operations)
       this.#observer.addToTrace(`${returnedAt} ${JSON.stringify(outcome)}`);
     const counted = (name: keyof (typeof members)[0]["counts"]): number =>

@@ -70,7 +70,8 @@ export class WitnessChecker {
       this.rareStates.record("the witness was claimed while a member was in repair");
     const { incoming } = this.#configuration;
     const behind = members.find(
-      (member) => incoming.includes(member.id) && member.counts.losses === 0 && !this.#startsWithChange(member),
+      (member) =>
+        incoming.includes(member.id) && member.counts.losses === 0 && !this.#startsWithChange(member),
     );
     if (behind !== undefined && this.#isReportedOpen(members))
       throw new HistoryViolation(

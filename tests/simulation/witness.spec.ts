@@ -7,7 +7,10 @@ import { STORE_FAULTS, STORES } from "./simulated-witness";
 
 const [STORE, OTHER_STORE] = STORES;
 const FIRST_SEED = Number(process.env["QUORATE_SEED"] ?? 1);
-const SEEDS = Array.from({ length: Number(process.env["QUORATE_SEEDS"] ?? 8) }, (_, index) => FIRST_SEED + index);
+const SEEDS = Array.from(
+  { length: Number(process.env["QUORATE_SEEDS"] ?? 8) },
+  (_, index) => FIRST_SEED + index,
+);
 
 const witnessReport = ({ member }: HealingHost) => member?.node?.witness.status;
 const followerOf = (cluster: HealingCluster): HealingHost =>
@@ -36,7 +39,10 @@ async function startCluster(seed: number, voters = 2): Promise<HealingCluster> {
  */
 function requestWitnessAddress(cluster: HealingCluster, address: string): { response?: string } {
   const outcome: { response?: string } = {};
-  const payload = encodeMembershipChangeRequest({ operation: { kind: "witness", address }, skipHealthCheck: false });
+  const payload = encodeMembershipChangeRequest({
+    operation: { kind: "witness", address },
+    skipHealthCheck: false,
+  });
   const subject = cluster.subjects.node(cluster.leader!.member!.id, "membership");
   cluster.network
     .connect(`operator${cluster.time.now()}`)
@@ -284,7 +290,9 @@ describe("a simulated cluster with a witness", () => {
     const cluster = await startCluster(6);
     const { name } = followerOf(cluster);
     cluster.witness.faults.set(name, "down");
-    expect(await setWitnessAddress(cluster, OTHER_STORE)).toBe(`${name} can't use the store: the store is down`);
+    expect(await setWitnessAddress(cluster, OTHER_STORE)).toBe(
+      `${name} can't use the store: the store is down`,
+    );
     expect(cluster.witness.objects).toEqual([expect.stringContaining(STORE)]);
   });
 

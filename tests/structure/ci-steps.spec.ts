@@ -224,7 +224,10 @@ const WAIT = { withinMs: 30_000 };
   });
 
   it("run only the specs that have not passed, and print their times", async () => {
-    const [first, second] = ["tests/consistency/checkers/effort.spec.ts", "tests/consistency/checkers/leases.spec.ts"];
+    const [first, second] = [
+      "tests/consistency/checkers/effort.spec.ts",
+      "tests/consistency/checkers/leases.spec.ts",
+    ];
     const jest = `QUORATE_TIER=quick '${nodeExecutable}' node_modules/jest/bin/jest.js --config tests/jest.config.cjs --runInBand`;
     declareSteps(
       `specs() { (cd '${repositoryRoot}' && ${jest} $(<"$OLDPWD/specs.log") 2>&1) && work end; }`,

@@ -31,9 +31,13 @@ describe("a download of nats-server", () => {
     const version = (await script("console.log(nats.NATS_SERVER_VERSION)")).trim();
     const name = `nats-server-v${version}-${process.platform}-${process.arch.replace("x64", "amd64")}`;
     mkdirSync(join(directory.path, name));
-    writeFileSync(join(directory.path, name, "nats-server"), `#!/bin/sh\n${program ?? `echo v${version}`}\n`, {
-      mode: 0o755,
-    });
+    writeFileSync(
+      join(directory.path, name, "nats-server"),
+      `#!/bin/sh\n${program ?? `echo v${version}`}\n`,
+      {
+        mode: 0o755,
+      },
+    );
     await succeed("tar", ["-czf", join(directory.path, "archive"), "-C", directory.path, name]);
     const archive = readFileSync(join(directory.path, "archive"));
     const pinned = sum ?? createHash("sha256").update(archive).digest("hex");

@@ -62,7 +62,6 @@ function mergeIntervals(intervals: readonly Interval[]): readonly Interval[] {
 
 /** Compares two interval ends. `undefined` (no upper bound) is higher than any key. */
 function compareEnds(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
-  if (a === undefined || b === undefined)
-    return Number(a === undefined) - Number(b === undefined);
+  if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined);
   return compareBytes(a, b);
 }

@@ -148,14 +148,20 @@ export class BackupCatalog {
       const entry = this.#entries.get(id);
       if (entry === undefined) return false;
       if (retriesUnreadable && entry.problem?.error.code === "backup-unreadable") return false;
-      if (entry.fingerprint === undefined && entry.writtenSizes !== undefined && isComplete(entry.writtenSizes, listed))
+      if (
+        entry.fingerprint === undefined &&
+        entry.writtenSizes !== undefined &&
+        isComplete(entry.writtenSizes, listed)
+      )
         entry.fingerprint = listingFingerprint(listed);
       return entry.fingerprint === listingFingerprint(listed);
     };
     const { listing, manifests, problems } = await this.dependencies.repository.loadAll(() => false, isKnown);
     const newProblems = problems.filter(({ id }) => this.#entries.get(id)?.problem === undefined);
     for (const id of idsBefore) if (!listing.has(id)) this.#set(id, undefined);
-    const loadedEntries = new Map<string, CatalogEntry>(manifests.map((manifest) => [manifest.id, { record: toRecord(manifest) }]));
+    const loadedEntries = new Map<string, CatalogEntry>(
+      manifests.map((manifest) => [manifest.id, { record: toRecord(manifest) }]),
+    );
     for (const { id, error, manifest, unverified } of problems) {
       const record = loadedEntries.get(id)?.record;
       loadedEntries.set(id, {
@@ -163,7 +169,8 @@ export class BackupCatalog {
         problem: { id, error, manifest: manifest && record, unverified: unverified && toRecord(unverified) },
       });
     }
-    for (const [id, entry] of loadedEntries) this.#set(id, { ...entry, fingerprint: listingFingerprint(listing.get(id)!) });
+    for (const [id, entry] of loadedEntries)
+      this.#set(id, { ...entry, fingerprint: listingFingerprint(listing.get(id)!) });
     this.#isLoaded = true;
     return newProblems;
   }

@@ -50,11 +50,15 @@ export interface ClusterListing {
 export async function listCluster(store: BlobStore, cluster: string): Promise<ClusterListing> {
   const markersByDirectory = new Map<string, BlobInfo[]>();
   const markersOf = (name: string): BlobInfo[] => markersByDirectory.getOrInsert(name.split("/")[2]!, []);
-  for await (const blob of store.list(`${cluster}/${OPEN_MARKERS_DIRECTORY}/`, (refusal) => markersOf(refusal.blob)))
+  for await (const blob of store.list(`${cluster}/${OPEN_MARKERS_DIRECTORY}/`, (refusal) =>
+    markersOf(refusal.blob),
+  ))
     markersOf(blob.name).push(blob);
   // In a store without delete markers a full listing is cheap, and finds a directory even if its marker blobs are lost.
   if (store.hasNoDeleteMarkers === true)
-    for await (const { name } of store.list(`${cluster}/${SEGMENTS_DIRECTORY}/`, (refusal) => markersOf(refusal.blob)))
+    for await (const { name } of store.list(`${cluster}/${SEGMENTS_DIRECTORY}/`, (refusal) =>
+      markersOf(refusal.blob),
+    ))
       if (parseBackupName(name) !== undefined) markersOf(name);
   const listAll = (isMerged: boolean): Promise<ListedDirectory[]> =>
     inParallel(
@@ -111,7 +115,9 @@ export async function listBackups(
 
 /** Whether all blobs of a backup are there with their sizes, and nothing suggests that one can't be read. */
 export function isComplete(sizes: PartSizes, listed: ListedBackup): boolean {
-  return BACKUP_PARTS.every((part) => listed[part]?.bytes === sizes[part] && listed[part]?.mayBeUnreadable !== true);
+  return BACKUP_PARTS.every(
+    (part) => listed[part]?.bytes === sizes[part] && listed[part]?.mayBeUnreadable !== true,
+  );
 }
 
 /** Changes whenever the listing shows any change of the backup's blobs. */
@@ -140,7 +146,9 @@ export async function listClusterNames(
     if (cluster !== undefined) clusters.add(cluster);
     else if (!blob.includes("/")) unreadable.push(error);
   };
-  for await (const { name } of store.list("", onUnreadable, { onDirectory: (directory) => unlistedDirectories.add(directory) })) {
+  for await (const { name } of store.list("", onUnreadable, {
+    onDirectory: (directory) => unlistedDirectories.add(directory),
+  })) {
     const parts = parseBackupName(name);
     if (parts?.part === "manifest") clusters.add(parts.cluster);
   }

@@ -194,8 +194,15 @@ describe("BackupRepository in a store that others use, too", () => {
     };
     await repository.sweep(NOON);
     const directory = `north/${manifest.id}`;
-    for (const own of [directory, `${directory}/data`, `${directory}/manifest`]) expect(isOwn(own)).toBe(true);
-    const others = ["north", "north/video", `south/${manifest.id}`, `${directory}/copy`, `${directory}/data/copy`];
+    for (const own of [directory, `${directory}/data`, `${directory}/manifest`])
+      expect(isOwn(own)).toBe(true);
+    const others = [
+      "north",
+      "north/video",
+      `south/${manifest.id}`,
+      `${directory}/copy`,
+      `${directory}/data/copy`,
+    ];
     for (const other of others) expect(isOwn(other)).toBe(false);
   });
 });
@@ -278,7 +285,9 @@ describe("BackupRepository", () => {
       revision: at,
       ...(at % 10 === 5 && { index: at }),
     }));
-    const made = await repository.write(sampleHead({ random: "00000002" }), chunksOf([]), () => sampleEnd({ marks }));
+    const made = await repository.write(sampleHead({ random: "00000002" }), chunksOf([]), () =>
+      sampleEnd({ marks }),
+    );
     const marksOf = async (isWanted: boolean) =>
       (await repository.list(() => isWanted)).manifests.find(({ id }) => id === made.id)!.marks;
     expect(await marksOf(true)).toEqual(marks);
@@ -320,9 +329,9 @@ describe("BackupRepository", () => {
     await repository.write(sampleHead(), chunksOf(CHUNKS), sampleEnd, ({ phase }) => phases.add(phase));
     expect([...phases]).toEqual(["write", "verify"]);
     const large = new Uint8Array(CHUNK_BYTES_MAX + 1);
-    await expect(repository.write(sampleHead({ random: "0000000f" }), chunksOf([large]), sampleEnd)).rejects.toThrow(
-      RangeError,
-    );
+    await expect(
+      repository.write(sampleHead({ random: "0000000f" }), chunksOf([large]), sampleEnd),
+    ).rejects.toThrow(RangeError);
   });
 
   it("writes the manifest after the data, and only if they can be read back", async () => {

@@ -159,7 +159,10 @@ export class BackupRepository {
     const key = keyOfBackup({ id, encryption }, this.key);
     const reportWritten = (): void => progress({ phase: "write", bytes: counted.bytes });
     // At a low rate, minutes pass until the first frames are stored. Watchdogs must not take that for a standstill.
-    const counted: HashingStream = new HashingStream(encodeData({ id, key }, withProgress(chunks, reportWritten)), reportWritten);
+    const counted: HashingStream = new HashingStream(
+      encodeData({ id, key }, withProgress(chunks, reportWritten)),
+      reportWritten,
+    );
     await store.write(this.#blobName(head, "data"), counted, { isUrgent });
     const manifest: Manifest = {
       ...head,
@@ -202,7 +205,9 @@ export class BackupRepository {
     const contents = await this.loadAll(wantsTimestamps);
     const covered = findCoveredBackups(contents.manifests, unusableBackupIds(contents));
     const histories = groupIntoHistories(contents.manifests.filter((manifest) => !covered.has(manifest)));
-    const problems = contents.problems.filter(({ manifest }) => manifest === undefined || !covered.has(manifest));
+    const problems = contents.problems.filter(
+      ({ manifest }) => manifest === undefined || !covered.has(manifest),
+    );
     return {
       manifests: histories.flatMap(({ ownBackups: made }) => made),
       problems,
@@ -274,7 +279,8 @@ export class BackupRepository {
     const id = typeof backup === "string" ? backup : backup.id;
     if (!isBackupId(id)) throw new NoSuchBackupError(`"${id}" is not the name of a backup`);
     try {
-      const located = typeof backup === "string" ? (await this.#segmentDirectories.list()).backups.get(id) : backup;
+      const located =
+        typeof backup === "string" ? (await this.#segmentDirectories.list()).backups.get(id) : backup;
       return await this.#readManifest(located ?? { id });
     } catch (error) {
       if (!(error instanceof BlobMissingError)) throw error;
@@ -369,7 +375,10 @@ export class BackupRepository {
     const blobsOf = ({ data, lineage, manifest }: ListedBackup) =>
       [data ?? [], lineage ?? [], manifest ?? []].flat();
     // The clocks of the store and this process may differ. Data is old only if both say so.
-    const safeNow = Math.min(now, maxOf([0, ...listing.flatMap(blobsOf).map(({ modifiedAt }) => modifiedAt)]));
+    const safeNow = Math.min(
+      now,
+      maxOf([0, ...listing.flatMap(blobsOf).map(({ modifiedAt }) => modifiedAt)]),
+    );
     let swept = await store.sweep(ORPHAN_MS, cluster, (name) => parseBackupName(name)?.cluster === cluster);
     for (const { name, modifiedAt } of listing.filter(({ manifest }) => !manifest).flatMap(blobsOf)) {
       if (safeNow - modifiedAt < ORPHAN_MS) continue;
@@ -460,7 +469,12 @@ export class BackupRepository {
 
   async #readManifest(backup: BackupRef, wantsTimestamps?: WantsTimestamps): Promise<Manifest> {
     const { id, path = id } = backup;
-    const manifest = decodeManifest(id, await this.#readSmallBlob(backup, "manifest"), this.key, wantsTimestamps);
+    const manifest = decodeManifest(
+      id,
+      await this.#readSmallBlob(backup, "manifest"),
+      this.key,
+      wantsTimestamps,
+    );
     if (manifest.cluster !== this.options.cluster)
       throw new BackupCorruptError(id, `it is of the cluster "${manifest.cluster}"`);
     return { ...manifest, path: path === id ? undefined : path };
@@ -526,7 +540,10 @@ function isBackupProblem(error: unknown): error is RepositoryProblem["error"] {
 }
 
 /** Passes the chunks through, and calls `onProgress` after every {@link PROGRESS_INTERVAL_BYTES}. */
-async function* withProgress(chunks: AsyncIterable<Uint8Array>, onProgress: () => void): AsyncGenerator<Uint8Array> {
+async function* withProgress(
+  chunks: AsyncIterable<Uint8Array>,
+  onProgress: () => void,
+): AsyncGenerator<Uint8Array> {
   let bytes = 0;
   for await (const chunk of chunks) {
     yield chunk;

@@ -5,7 +5,12 @@ import type { Manifest } from "./manifest";
 import { sampleManifest, NOON } from "../testing/sample-backups";
 
 const minutes = (count: number): number => NOON + count * 60_000;
-const full = sampleManifest({ revision: 100, compactRevision: 40, createdAt: minutes(0), random: "0000000a" });
+const full = sampleManifest({
+  revision: 100,
+  compactRevision: 40,
+  createdAt: minutes(0),
+  random: "0000000a",
+});
 const first = sampleManifest({
   on: full,
   revision: 150,
@@ -24,7 +29,12 @@ const second = sampleManifest({
     { time: minutes(8), revision: 200 },
   ],
 });
-const again = sampleManifest({ revision: 210, compactRevision: 160, createdAt: minutes(9), random: "0000000d" });
+const again = sampleManifest({
+  revision: 210,
+  compactRevision: 160,
+  createdAt: minutes(9),
+  random: "0000000d",
+});
 const all = [again, second, full, first].toSorted(compareByAge);
 const ids = (chain: readonly Manifest[]): string[] =>
   chain.map(({ random: _, ...manifest }: Manifest & { random?: string }) => manifest.id);
@@ -162,7 +172,9 @@ describe("chainTo", () => {
       }));
       const random = at.toString(16).padStart(8, "0");
       const compactRevision = on?.compactRevision ?? revision;
-      manifests.push(sampleManifest({ createdAt, revision, compactRevision, marks, random, ...(on && { on }) }));
+      manifests.push(
+        sampleManifest({ createdAt, revision, compactRevision, marks, random, ...(on && { on }) }),
+      );
     }
     const found = chainTo(manifests, { time: minutes(5 * 3000) - 5000 });
     expect([found.revision, found.chain.length]).toEqual([100 + 60 * 3000 - 1, (3000 % 288) + 1]);

@@ -74,7 +74,11 @@ export function chainTo(manifests: readonly Manifest[], target: RestoreTarget): 
     return { ...nearestChain(links, moment.revision, target.time), ...moment };
   }
   const chain = nearestChain(links, target === "newest" ? newest.revision : target.revision);
-  return { ...chain, time: timelineOfLinks(links).writtenBy(chain.revision) ?? chain.createdAt, next: undefined };
+  return {
+    ...chain,
+    time: timelineOfLinks(links).writtenBy(chain.revision) ?? chain.createdAt,
+    next: undefined,
+  };
 }
 
 /** The chain that ends with this backup. @throws {NoSuchBackupError} The backup or a part of its chain is missing. */
@@ -181,13 +185,19 @@ export function listedIdOf({ chain, id }: BackupChain<BackupRecord>): string {
 }
 
 /** The backups that have a complete chain, by id. The map has the order of `backups`. */
-export function chainLinksById<B extends BackupRecord>(backups: readonly B[]): ReadonlyMap<string, BackupLink<B>> {
+export function chainLinksById<B extends BackupRecord>(
+  backups: readonly B[],
+): ReadonlyMap<string, BackupLink<B>> {
   const byId = new Map(backups.map((backup) => [backup.id, backup]));
   const links = new Map<string, BackupLink<B> | undefined>();
   for (const link of groupByStream(backups).flatMap(linksInStream)) links.set(link.backup.id, link);
   for (const backup of backups.filter((candidate) => !isInStream(candidate))) {
     const path: B[] = [];
-    for (let current: B | undefined = backup; current !== undefined && !links.has(current.id); current = findParent(byId, current)) {
+    for (
+      let current: B | undefined = backup;
+      current !== undefined && !links.has(current.id);
+      current = findParent(byId, current)
+    ) {
       links.set(current.id, undefined); // stops at a cycle, which never leads to a full backup
       path.push(current);
     }
@@ -228,7 +238,8 @@ function nearestChain(
   const clusterEnds = ends
     .filter(({ link }) => link.backup.clusterId === cluster)
     .sort((a, b) => a.revision - b.revision || a.index - b.index);
-  const nearest = clusterEnds.findLast((end) => end.revision === revision && end.time <= time) ?? clusterEnds[0];
+  const nearest =
+    clusterEnds.findLast((end) => end.revision === revision && end.time <= time) ?? clusterEnds[0];
   const [best] = clusterEnds
     .filter((end) => end.revision === nearest?.revision && end.index === nearest.index)
     .toReversed()
@@ -269,7 +280,10 @@ function baseRevisionOf({ backup, oldestBase }: BackupLink<BackupRecord>): numbe
 function describeAvailableRevisions(links: readonly BackupLink<Manifest>[]): string {
   const spans: { from: number; to: number }[] = [];
   for (const span of links
-    .map((link) => ({ from: Math.min(baseRevisionOf(link) + 1, link.backup.revision), to: link.backup.revision }))
+    .map((link) => ({
+      from: Math.min(baseRevisionOf(link) + 1, link.backup.revision),
+      to: link.backup.revision,
+    }))
     .toSorted((a, b) => a.from - b.from)) {
     const last = spans.at(-1);
     if (last === undefined || span.from > last.to + 1) spans.push(span);

@@ -11,7 +11,10 @@ const listOf = (starts: readonly Start[]): readonly LoggedStart[] =>
 /** The backup has entry 50, and each member was in its second start, with nonce 22. */
 function verdict(...members: (readonly Start[])[]): boolean | undefined {
   const starts = members.map((_, at) => ({ member: `${at}`, incarnation: 2, nonce: 22 }));
-  return hasKeptEntries({ appliedIndex: 50, starts }, new Map(members.map((one, at) => [`${at}`, listOf(one)])));
+  return hasKeptEntries(
+    { appliedIndex: 50, starts },
+    new Map(members.map((one, at) => [`${at}`, listOf(one)])),
+  );
 }
 
 const FIRST: Start = [1, 11, 0];

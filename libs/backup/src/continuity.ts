@@ -48,7 +48,8 @@ export function hasKeptEntries(
     const position = list.findIndex((start) => start.incarnation === incarnation && start.nonce === nonce);
     return position >= 0 && list.slice(position + 1).every(({ index }) => index >= appliedIndex);
   });
-  const countVerdicts = (verdict: boolean | undefined): number => verdicts.filter((other) => other === verdict).length;
+  const countVerdicts = (verdict: boolean | undefined): number =>
+    verdicts.filter((other) => other === verdict).length;
   if (countVerdicts(true) > countVerdicts(false)) return true;
   return countVerdicts(true) === 0 && countVerdicts(false) > countVerdicts(undefined) ? false : undefined;
 }

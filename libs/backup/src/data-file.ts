@@ -116,7 +116,10 @@ async function compressFrame({ kind, plain }: Frame): Promise<CompressedFrame> {
   return { kind, plainBytes: plain.length, compressed: packed };
 }
 
-async function decompressFrame(id: string, { kind, plainBytes, compressed: packed }: CompressedFrame): Promise<Frame> {
+async function decompressFrame(
+  id: string,
+  { kind, plainBytes, compressed: packed }: CompressedFrame,
+): Promise<Frame> {
   try {
     const plain = await decompress(packed, {
       maxOutputLength: Math.max(1, plainBytes),
@@ -153,7 +156,11 @@ export async function* decodeData(
   const sealer = new Sealer(head, key?.derive("data", salt));
   let frames = 0n;
   let bytes = 0n;
-  for await (const frame of mapAhead(sealer.openAll(id, take), (compressed) => decompressFrame(id, compressed), FRAMES_AHEAD)) {
+  for await (const frame of mapAhead(
+    sealer.openAll(id, take),
+    (compressed) => decompressFrame(id, compressed),
+    FRAMES_AHEAD,
+  )) {
     if (frame.kind === END_FRAME) {
       const { plain } = frame;
       const totalsMatch =
@@ -231,7 +238,8 @@ class Sealer {
 
   /** Checks and decrypts the frames, up to the one of kind end. */
   async *openAll(id: string, take: (bytes: number) => Promise<Buffer>): AsyncGenerator<CompressedFrame> {
-    for (let frame: CompressedFrame | undefined; frame?.kind !== END_FRAME;) yield (frame = await this.#open(id, take));
+    for (let frame: CompressedFrame | undefined; frame?.kind !== END_FRAME;)
+      yield (frame = await this.#open(id, take));
   }
 
   async #open(id: string, take: (bytes: number) => Promise<Buffer>): Promise<CompressedFrame> {

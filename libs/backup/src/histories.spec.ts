@@ -31,7 +31,10 @@ describe("the histories of a target", () => {
   });
 
   it("put a rollback after the branch that it has abandoned, with the backups that they share", () => {
-    const back = sampleBranch(A, { rollbacks: 1, forks: [{ rollbacks: 0, index: 10, revision: 10 }] })(12, 15);
+    const back = sampleBranch(A, { rollbacks: 1, forks: [{ rollbacks: 0, index: 10, revision: 10 }] })(
+      12,
+      15,
+    );
     expect(sorted([...early, back])).toEqual(["a-1 10,20,30 replaced", "a-1-r1 10,12"]);
     expect(sorted([...early, back, ofA(40, 20)])).toEqual([
       "a-1 10,20,30,40 vs a-1-r1",
@@ -49,7 +52,10 @@ describe("the histories of a target", () => {
   });
 
   it("let a restored cluster continue its origin, unless that lives on", () => {
-    const restored = sampleBranch({ clusterId: 0xcn, origin: { ...A, rollbacks: 0, index: 20, revision: 20 } });
+    const restored = sampleBranch({
+      clusterId: 0xcn,
+      origin: { ...A, rollbacks: 0, index: 20, revision: 20 },
+    });
     const both = [...early, restored(25, 15)];
     expect(sorted(both)).toEqual(["a-1 10,20,30 replaced", "c 10,20,25"]);
     expect(sorted([...both, ofA(40, 20)])).toEqual(["a-1 10,20,30,40 vs c", "c 10,20,25 vs a-1"]);
@@ -70,8 +76,8 @@ describe("the histories of a target", () => {
       "a-2 2,3",
     ]);
     const running = { lineage: { ...A, ancestors: [] }, branch: FIRST_BRANCH };
-    expect(groupIntoHistories(early.map(bare), running).map(({ id, ownBackups: made }) => [id, made.length])).toEqual([
-      ["a-1", 3],
-    ]);
+    expect(
+      groupIntoHistories(early.map(bare), running).map(({ id, ownBackups: made }) => [id, made.length]),
+    ).toEqual([["a-1", 3]]);
   });
 });

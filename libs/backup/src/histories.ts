@@ -24,7 +24,12 @@ import {
 import { compareByAge } from "./backup-order";
 import type { Branch, ForkPoint } from "./lineage";
 import type { BackupRecord } from "./manifest";
-import { findFirstOrigin, guessFork, oldestNoncesByCluster, timesWithoutBranch } from "./migrations/history-guesses";
+import {
+  findFirstOrigin,
+  guessFork,
+  oldestNoncesByCluster,
+  timesWithoutBranch,
+} from "./migrations/history-guesses";
 
 export interface History<B extends BackupRecord> {
   /** The id shown to users and given in flags: the cluster id, then the lineage's `mark` (a nonce) and the number of rollbacks, if any. */
@@ -67,7 +72,8 @@ export function groupIntoHistories<B extends BackupRecord>(
   const lastTimes = new Map(drafts.map((history) => [history, lastBackupTime(history)]));
   for (const history of drafts) {
     const reachable = new Set<History<B>>([history]);
-    for (const successor of reachable) for (const other of drafts) if (isSuccessorOf(successor, other)) reachable.add(other);
+    for (const successor of reachable)
+      for (const other of drafts) if (isSuccessorOf(successor, other)) reachable.add(other);
     reachable.delete(history);
     history.predecessors = reachable;
     history.isReplaced = drafts.some((other) => replaces(other, history, lastTimes.get(history)!));
@@ -101,7 +107,10 @@ export function lastBackupTime({ ownBackups: made }: History<BackupRecord>): num
   return maxOf([made.at(-1)?.createdAt ?? Infinity, ...timesWithoutBranch(made)]);
 }
 
-function groupByBranch<B extends BackupRecord>(sorted: readonly B[], running?: RunningCluster): MutableHistory<B>[] {
+function groupByBranch<B extends BackupRecord>(
+  sorted: readonly B[],
+  running?: RunningCluster,
+): MutableHistory<B>[] {
   const historyKeyOf = historyKeyResolver(sorted, running);
   const groups = Map.groupBy(sorted, (backup) => formatHistoryId(backup.clusterId, historyKeyOf(backup)));
   const drafts = [...groups].map(([id, ownBackups]) => {
@@ -109,15 +118,27 @@ function groupByBranch<B extends BackupRecord>(sorted: readonly B[], running?: R
     const { mark, branch } = historyKeyOf(ownBackups.find((backup) => backup.branch) ?? ownBackups[0]!);
     const newest = ownBackups.findLast(({ lineage }) => lineage !== undefined)?.lineage;
     const lineage = { clusterId, ancestors: [], ...newest, mark, origin: findFirstOrigin(ownBackups) };
-    const since = Math.min(ownBackups.findLast((backup) => backup.branch)?.branch?.since ?? Infinity, createdAt);
+    const since = Math.min(
+      ownBackups.findLast((backup) => backup.branch)?.branch?.since ?? Infinity,
+      createdAt,
+    );
     return newHistory(id, { lineage, branch: { ...branch, since } }, ownBackups);
   });
   if (running === undefined) return drafts;
   const { lineage, branch } = running;
-  const runningHistory = branchesOf(drafts, lineage).findLast((draft) => draft.branch.rollbacks === branch.rollbacks);
+  const runningHistory = branchesOf(drafts, lineage).findLast(
+    (draft) => draft.branch.rollbacks === branch.rollbacks,
+  );
   if (runningHistory === undefined)
-    return [...drafts, newHistory(formatHistoryId(lineage.clusterId, { mark: lineage.mark, branch }), running, [])];
-  runningHistory.lineage = { ...lineage, mark: runningHistory.lineage.mark, origin: lineage.origin ?? runningHistory.lineage.origin };
+    return [
+      ...drafts,
+      newHistory(formatHistoryId(lineage.clusterId, { mark: lineage.mark, branch }), running, []),
+    ];
+  runningHistory.lineage = {
+    ...lineage,
+    mark: runningHistory.lineage.mark,
+    origin: lineage.origin ?? runningHistory.lineage.origin,
+  };
   return drafts;
 }
 
@@ -127,7 +148,10 @@ interface HistoryKey {
 }
 
 /** Returns a function that finds the history to which a backup belongs. If the backup's `lineage` blob is lost, it uses the manifest's label or the other backups of the chain. Failing that, it assumes the first branch. */
-function historyKeyResolver(sorted: readonly BackupRecord[], running?: RunningCluster): (backup: BackupRecord) => HistoryKey {
+function historyKeyResolver(
+  sorted: readonly BackupRecord[],
+  running?: RunningCluster,
+): (backup: BackupRecord) => HistoryKey {
   const chains = new Map<string, string>();
   const noncesByChain = new Map<string, number>();
   const branches = new Map<string, Branch>();
@@ -148,7 +172,11 @@ function formatHistoryId(clusterId: bigint, { mark, branch: { rollbacks } }: His
   return `${hexId(clusterId)}${mark === undefined ? "" : `-${mark.toString(16)}`}${rollbacks === 0 ? "" : `-r${rollbacks}`}`;
 }
 
-function newHistory<B extends BackupRecord>(id: string, cluster: RunningCluster, ownBackups: readonly B[]): MutableHistory<B> {
+function newHistory<B extends BackupRecord>(
+  id: string,
+  cluster: RunningCluster,
+  ownBackups: readonly B[],
+): MutableHistory<B> {
   return {
     id,
     ...cluster,
@@ -166,17 +194,27 @@ function newHistory<B extends BackupRecord>(id: string, cluster: RunningCluster,
  *
  * @param visited Also stops at a cycle, as between two clusters of which each was once kept in place of the other.
  */
-function inheritFromSource<B extends BackupRecord>(history: MutableHistory<B>, all: MutableHistory<B>[], visited: Set<MutableHistory<B>>): void {
+function inheritFromSource<B extends BackupRecord>(
+  history: MutableHistory<B>,
+  all: MutableHistory<B>[],
+  visited: Set<MutableHistory<B>>,
+): void {
   if (visited.has(history)) return;
   visited.add(history);
   const [nearest] = sourcesOf(history, all);
   if (nearest === undefined) return;
   const [source, { index, revision }] = nearest;
   inheritFromSource(source, all, visited);
-  for (let ancestor: History<B> | undefined = source; ancestor !== undefined; ancestor = ancestor.source?.history)
+  for (
+    let ancestor: History<B> | undefined = source;
+    ancestor !== undefined;
+    ancestor = ancestor.source?.history
+  )
     if (ancestor === history) return;
   history.source = { history: source, revision };
-  const shared = source.backups.filter((backup) => backup.appliedIndex <= index && backup.revision <= revision);
+  const shared = source.backups.filter(
+    (backup) => backup.appliedIndex <= index && backup.revision <= revision,
+  );
   history.backups = [...shared, ...history.ownBackups];
 }
 
@@ -197,7 +235,9 @@ function* sourcesOf<B extends BackupRecord>(
     if (source !== undefined) yield [source, fork];
   }
   for (const ancestor of ancestors) {
-    const named = all.filter((candidate) => findAncestor({ ancestors: [ancestor] }, candidate.lineage) !== undefined);
+    const named = all.filter(
+      (candidate) => findAncestor({ ancestors: [ancestor] }, candidate.lineage) !== undefined,
+    );
     const source = named.toSorted((a, b) => a.branch.rollbacks - b.branch.rollbacks).at(-1);
     if (source === undefined || isSameCluster(source.lineage, lineage)) continue;
     const fork = ancestor.fork ?? guessFork(ancestor, source.ownBackups, { since: branch.since, made });
@@ -207,7 +247,8 @@ function* sourcesOf<B extends BackupRecord>(
 
 /** Whether `successor` was started to replace `other`. */
 function isSuccessorOf(successor: History<BackupRecord>, other: History<BackupRecord>): boolean {
-  if (isSameCluster(successor.lineage, other.lineage)) return successor.branch.rollbacks > other.branch.rollbacks;
+  if (isSameCluster(successor.lineage, other.lineage))
+    return successor.branch.rollbacks > other.branch.rollbacks;
   if (supersedes(successor.lineage, other.lineage)) return true;
   const { origin } = successor.lineage;
   return (

@@ -4,7 +4,13 @@ import type { BackupKey } from "./backup-key";
 import { BackupCorruptError, BackupFormatError, BackupKeyError } from "./errors";
 import { HISTORY_FIELDS, type BackupLineage } from "./lineage";
 import { upgradeManifest, type HistoryLabel } from "./migrations/upgrade-manifest";
-import { coarseTimestamps, NUMBERS_PER_TIMESTAMP, packTimestamps, unpackTimestamps, type RevisionTimestamp } from "./packed-timestamps";
+import {
+  coarseTimestamps,
+  NUMBERS_PER_TIMESTAMP,
+  packTimestamps,
+  unpackTimestamps,
+  type RevisionTimestamp,
+} from "./packed-timestamps";
 import { isSealValid, appendSeal } from "./seal";
 
 export type BackupKind = "full" | "incremental";
@@ -138,7 +144,9 @@ export function backupId(kind: BackupKind, createdAt: number, revision: number, 
 }
 
 /** Returns the time, to the second, and the revision that a backup id contains. */
-export function parseBackupId(text: string): { readonly time: number; readonly revision: number } | undefined {
+export function parseBackupId(
+  text: string,
+): { readonly time: number; readonly revision: number } | undefined {
   return isBackupId(text) ? { time: parseTimeOfName(text), revision: Number(text.split("-")[1]) } : undefined;
 }
 
@@ -182,7 +190,8 @@ export function decodeManifest(
 ): Manifest {
   const text = Buffer.from(bytes).toString("utf8");
   const newlineIndex = text.indexOf("\n");
-  if (newlineIndex < 0 || !text.endsWith("\n")) throw new BackupCorruptError(name, "its manifest is cut short");
+  if (newlineIndex < 0 || !text.endsWith("\n"))
+    throw new BackupCorruptError(name, "its manifest is cut short");
   const body = text.slice(0, newlineIndex);
   const { timestampDeltas: steps, ...manifest } = parse(name, body);
   const { encryption } = manifest;

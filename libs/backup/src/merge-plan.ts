@@ -35,7 +35,8 @@ function firstRun<B extends InStream<BackupRecord>>(
   segmentsMin: number,
   isGrowing: boolean,
 ): B[] {
-  const isEnough = (segmentCount: number, bytes: number): boolean => segmentCount >= segmentsMin || bytes >= MERGED_BYTES;
+  const isEnough = (segmentCount: number, bytes: number): boolean =>
+    segmentCount >= segmentsMin || bytes >= MERGED_BYTES;
   let run: B[] = [];
   let segments = 0;
   let bytes = 0;

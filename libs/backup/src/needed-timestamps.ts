@@ -32,7 +32,11 @@ export function needsTimestamps(
     const first = Math.min(marks[0]?.revision ?? last, kind === "full" ? last : sinceRevision);
     if (first < last && revisions.some((needed) => first <= needed && needed <= last)) return true;
     const times = [createdAt, ...marks.map((mark) => mark.time)];
-    return time !== undefined && times.some((markTime) => markTime <= time + NEAR_MS) && time - NEAR_MS <= maxOf(times);
+    return (
+      time !== undefined &&
+      times.some((markTime) => markTime <= time + NEAR_MS) &&
+      time - NEAR_MS <= maxOf(times)
+    );
   };
 }
 

@@ -25,7 +25,10 @@ export function packTimestamps(timestamps: readonly RevisionTimestamp[]): number
  *
  * @param keptOffsets If given, only the timestamps at these offsets in `deltas` are returned.
  */
-export function unpackTimestamps(deltas: readonly number[], keptOffsets?: ReadonlySet<number>): RevisionTimestamp[] {
+export function unpackTimestamps(
+  deltas: readonly number[],
+  keptOffsets?: ReadonlySet<number>,
+): RevisionTimestamp[] {
   const timestamps: RevisionTimestamp[] = [];
   let time = 0;
   let revision = 0;

@@ -51,7 +51,8 @@ export async function planFromTarget(
     });
     if (planOrError === undefined) continue;
     if (!(planOrError instanceof Error)) return { contents, request: resolvedRequest, plan: planOrError };
-    const mayBeTransient = planOrError instanceof PointUnavailableError && planOrError.doubt?.mayBeTransient === true;
+    const mayBeTransient =
+      planOrError instanceof PointUnavailableError && planOrError.doubt?.mayBeTransient === true;
     if (!mayBeTransient || unfinishedBefore !== undefined) throw planOrError;
     // A running agent is nearly always writing a segment. Segments that it begins during the pause are newer than this request, and are ignored.
     unfinishedBefore = unfinished;
@@ -80,7 +81,11 @@ export async function readWithFallback<T>(
     const problem = { id: manifest.id, error, manifest };
     onProblem(problem);
     const updatedContents = { ...contents, problems: [...contents.problems, problem] };
-    const replanned = { contents: updatedContents, request: wish, plan: planRestore(updatedContents, wish, remembered) };
+    const replanned = {
+      contents: updatedContents,
+      request: wish,
+      plan: planRestore(updatedContents, wish, remembered),
+    };
     return await readWithFallback(replanned, remembered, work, onProblem);
   }
 }

@@ -68,8 +68,11 @@ function protectionPredicate<B extends BackupRecord>(
   // Only a recovery proves that its source is gone. The source of a restore or of an old disk may still run, and just have made no backup yet.
   for (let current = ownHistory; current.source !== undefined; current = current.source.history) {
     const { lineage, ownBackups: made } = current.source.history;
-    const isSourceGone = supersedes(current.lineage, lineage) || lastBackupTime(ownHistory) - current.branch.since > SOURCE_GONE_AFTER_MS;
-    if (!isSourceGone || ownHistory.ownBackups.length === 0) for (const backup of current.source.history.backups) protectedBackups.add(backup);
+    const isSourceGone =
+      supersedes(current.lineage, lineage) ||
+      lastBackupTime(ownHistory) - current.branch.since > SOURCE_GONE_AFTER_MS;
+    if (!isSourceGone || ownHistory.ownBackups.length === 0)
+      for (const backup of current.source.history.backups) protectedBackups.add(backup);
     if (isSameCluster(current.lineage, lineage)) continue;
     // An idle site that a recovery has abandoned backs up the state of the fork, and would do so again after each removal.
     for (const backup of made) if (backup.createdAt > current.branch.since) protectedBackups.add(backup);
@@ -77,7 +80,9 @@ function protectionPredicate<B extends BackupRecord>(
     const last = [...chainLinksById(made.filter(({ id }) => !unusableIds.has(id))).values()].at(-1);
     if (last !== undefined) protectedBackups.add(last.backup);
   }
-  const unreadable = problems.filter(({ error, manifest }) => error.code === "backup-unreadable" && !manifest);
+  const unreadable = problems.filter(
+    ({ error, manifest }) => error.code === "backup-unreadable" && !manifest,
+  );
   const links = unreadable.length === 0 ? undefined : chainLinksById(ownHistory.backups);
   const isClusterIdShared = ({ clusterId }: B): boolean =>
     new Set(histories.flatMap(({ lineage }) => (lineage.clusterId === clusterId ? [lineage.mark] : [])))

@@ -81,9 +81,15 @@ export function findEvidenceOfLaterState(
   const incomplete = isLastBackupKnown ? [] : unfinished.filter(mayBeLater);
   const missingBackup = findMissingBackup(evidence, remembered, isChosen ? head : undefined);
   const later = [...unreadable, ...withBrokenChain].map(({ id }) => id).concat(incomplete);
-  const highestRevision = maxOf([missingBackup?.highestRevision ?? 0, ...later.map((id) => parseBackupId(id)!.revision)]);
+  const highestRevision = maxOf([
+    missingBackup?.highestRevision ?? 0,
+    ...later.map((id) => parseBackupId(id)!.revision),
+  ]);
   if (unreadable.length > 0)
-    return { highestRevision, why: `A later state needs backup ${unreadable.at(-1)!.id}, which can't be read` };
+    return {
+      highestRevision,
+      why: `A later state needs backup ${unreadable.at(-1)!.id}, which can't be read`,
+    };
   if (withBrokenChain.length > 0) {
     const { revision } = withBrokenChain.at(-1)!;
     return {
@@ -136,12 +142,15 @@ export function findMissingBackup(
   const others = problems.map(({ id }) => parseBackupId(id)!);
   const missing = remembered.find(({ revision, history, createdAt = 0 }) => {
     if (only !== undefined && (history ?? (only.isReplaced ? "" : only.id)) !== only.id) return false;
-    const backups = histories.filter(({ id }) => id === (history ?? id)).flatMap((candidate) => candidate.ownBackups);
+    const backups = histories
+      .filter(({ id }) => id === (history ?? id))
+      .flatMap((candidate) => candidate.ownBackups);
     // An unreadable backup from before the last one of that history is of another history.
     const since = Math.max(createdAt, history === undefined ? 0 : (backups.at(-1)?.createdAt ?? 0));
     return (
       !backups.some(
-        (backup) => backup.revision > revision || (backup.revision === revision && backup.createdAt >= createdAt),
+        (backup) =>
+          backup.revision > revision || (backup.revision === revision && backup.createdAt >= createdAt),
       ) && !others.some((unreadable) => unreadable.revision >= revision && unreadable.time > since - 1000)
     );
   });

@@ -155,7 +155,11 @@ describe("evidence of a later state", () => {
     ],
     ["a later backup has another key", ofOtherKey(last), "offer 30"],
     ["a fuller cluster had another key", ofOtherKey(sampleBranch({ clusterId: 0xbn })(99, -5)), "offer 30"],
-    ["an unrelated cluster had another key", ofOtherKey(sampleBranch({ clusterId: 0xbn })(5, -5)), "offer 30"],
+    [
+      "an unrelated cluster had another key",
+      ofOtherKey(sampleBranch({ clusterId: 0xbn })(5, -5)),
+      "offer 30",
+    ],
     ["only an older backup has another key", ofOtherKey(ofA(5, -5)), "a 30"],
     ["only an older manifest is gone", { ...sampleTarget(all), unfinished: [ofA(5, -5).id] }, "a 30"],
   ])("decides if %s", (_what, target, expected) => {

@@ -81,7 +81,8 @@ export function planRestore(
   const { target } = request;
   const head = request.history === undefined ? histories.at(-1) : findHistory(histories, request.history);
   const isNamed = typeof target === "object" && "backup" in target;
-  const isListed = (id: string): boolean => histories.some(({ ownBackups: made }) => made.some((backup) => backup.id === id));
+  const isListed = (id: string): boolean =>
+    histories.some(({ ownBackups: made }) => made.some((backup) => backup.id === id));
   const namedProblem = isNamed ? problems.find(({ id }) => id === target.backup && !isListed(id)) : undefined;
   if (namedProblem !== undefined) throw namedProblem.error;
   const isChosen = request.history !== undefined;
@@ -109,7 +110,8 @@ export function planRestore(
         { history: request.history, target: { revision: request.revisionAtTime } },
         remembered,
       );
-    const alternatives = error instanceof PointUnavailableError ? error.alternatives : nearestTo(contents, candidates, target);
+    const alternatives =
+      error instanceof PointUnavailableError ? error.alternatives : nearestTo(contents, candidates, target);
     throw new PointUnavailableError(
       withHints(error.message),
       alternatives.length > 0 ? alternatives : planNewestUsable(contents, candidates, Infinity),
@@ -183,7 +185,10 @@ function planPast(
   );
 }
 
-function refuseConcurrentHistories({ concurrentHistories: rivals }: History<Manifest>, histories: readonly History<Manifest>[]): void {
+function refuseConcurrentHistories(
+  { concurrentHistories: rivals }: History<Manifest>,
+  histories: readonly History<Manifest>[],
+): void {
   if (rivals.length > 0)
     throw new HistoryChoiceError(
       "Several clusters of this name have made backups at the same time",
@@ -232,7 +237,9 @@ export function historyOfCluster(
   cluster: ClusterIdentity,
 ): History<Manifest> | undefined {
   const own = histories.filter(({ lineage }) => isSameCluster(lineage, cluster));
-  return own.at(-1)?.concurrentHistories.some((concurrent) => own.includes(concurrent)) === true ? undefined : own.at(-1);
+  return own.at(-1)?.concurrentHistories.some((concurrent) => own.includes(concurrent)) === true
+    ? undefined
+    : own.at(-1);
 }
 
 /** Returns the origin that the restored cluster must record, so that its own backups continue this history. */
@@ -268,7 +275,10 @@ function pointOfRevision(
   for (const { backups } of scope) {
     try {
       const point = chainTo(backups, target);
-      if (refusal === undefined || !mayHaveReusedRevision(head, historyOfPoint(contents.histories, point), target.revision))
+      if (
+        refusal === undefined ||
+        !mayHaveReusedRevision(head, historyOfPoint(contents.histories, point), target.revision)
+      )
         return point;
     } catch (error) {
       if (!(error instanceof NoSuchBackupError)) throw error;
@@ -282,9 +292,14 @@ function pointOfRevision(
 function mayHaveReusedRevision(head: History<Manifest>, other: History<Manifest>, revision: number): boolean {
   if (!head.predecessors.has(other) || revision > (head.backups.at(-1)?.revision ?? 0)) return false;
   let current = head;
-  for (; current.source !== undefined && revision <= current.source.revision; current = current.source.history)
+  for (
+    ;
+    current.source !== undefined && revision <= current.source.revision;
+    current = current.source.history
+  )
     if (current.source.history === other) return false;
-  if (current.lineage.origin?.hasJumped === true && !isSameCluster(current.lineage, other.lineage)) return false;
+  if (current.lineage.origin?.hasJumped === true && !isSameCluster(current.lineage, other.lineage))
+    return false;
   // A recovery skips the revisions that it has lost. Without `nextRevision`, it isn't known to have used any of them.
   const replaced = findAncestor(current.lineage, other.lineage);
   return replaced === undefined || revision >= (replaced.nextRevision ?? Infinity);
@@ -317,7 +332,11 @@ function historyOfPoint(histories: readonly History<Manifest>[], { chain }: Rest
  *
  * @param isByRevision A later backup may give the keys of that revision.
  */
-function avoidUnusableBackups(contents: TargetEvidence, plan: RestorePlan, isByRevision = false): RestorePlan {
+function avoidUnusableBackups(
+  contents: TargetEvidence,
+  plan: RestorePlan,
+  isByRevision = false,
+): RestorePlan {
   const { point, history } = plan;
   const unusableIds = unusableBackupIds(contents);
   const bad = point.chain.find(({ id }) => unusableIds.has(id));
@@ -330,7 +349,8 @@ function avoidUnusableBackups(contents: TargetEvidence, plan: RestorePlan, isByR
     () =>
       findChain(
         usable,
-        usable.findLast((backup) => backup.appliedIndex === point.index && restorable.has(backup.id))?.id ?? "",
+        usable.findLast((backup) => backup.appliedIndex === point.index && restorable.has(backup.id))?.id ??
+          "",
       ),
   ];
   for (const attempt of strategies) {

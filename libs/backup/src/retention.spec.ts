@@ -41,8 +41,18 @@ describe("planRetention", () => {
 
   it("keeps the parents of kept backups", () => {
     const full = aged(3);
-    const first = sampleManifest({ on: full, createdAt: NOON - 2 * HOUR, revision: 20_000, random: "00000011" });
-    const second = sampleManifest({ on: first, createdAt: NOON - HOUR, revision: 30_000, random: "00000012" });
+    const first = sampleManifest({
+      on: full,
+      createdAt: NOON - 2 * HOUR,
+      revision: 20_000,
+      random: "00000011",
+    });
+    const second = sampleManifest({
+      on: first,
+      createdAt: NOON - HOUR,
+      revision: 30_000,
+      random: "00000012",
+    });
     const planned = plan([second, aged(9), first, full], { ...NONE, last: 1 });
     expect(planned.keep.map(({ backup, because }) => [backup.id, because])).toEqual([
       [full.id, ["newest", "needed"]],
@@ -68,7 +78,12 @@ describe("planRetention", () => {
       revision: 20_000,
       random: "00000011",
     });
-    const broken = sampleManifest({ on: missing, createdAt: NOON - HOUR, revision: 30_000, random: "00000012" });
+    const broken = sampleManifest({
+      on: missing,
+      createdAt: NOON - HOUR,
+      revision: 30_000,
+      random: "00000012",
+    });
     const planned = plan([broken, full], { ...NONE, last: 1, hourly: 1 });
     expect(planned.keep.map(({ backup }) => backup.id)).toEqual([full.id]);
     expect(planned.drop).toEqual([broken]);

@@ -88,7 +88,8 @@ export function planRetention<B extends BackupRecord>(
       if (seen.has(name) || seen.size >= policy[period]) continue;
       seen.add(name);
       // Of a stream, a period's full backup is kept if it has one. The segments after it may be just as large, and slow down each listing.
-      const full = backup.stream && fulls.find((candidate) => candidate.stream && nameOf(candidate.createdAt) === name);
+      const full =
+        backup.stream && fulls.find((candidate) => candidate.stream && nameOf(candidate.createdAt) === name);
       keep(full ?? backup, period);
     }
   }

@@ -6,8 +6,18 @@
  * Listings could also start after the last merged backup, without any marker blobs. But they would miss what lies before it: segments that wait for their removal, corrupt ones, and those of other streams. Here a segment that can't be merged only holds back the floor of its own directory.
  */
 import { EMPTY_BYTES, maxOf } from "@quorate/base";
-import { listCluster, listSegmentDirectory, type ClusterListing, type ListedDirectory } from "./backup-listing";
-import { FLOOR_MARKER_PREFIX, segmentDirectoryPath, formatSequenceNumber, OPEN_MARKERS_DIRECTORY } from "./backup-names";
+import {
+  listCluster,
+  listSegmentDirectory,
+  type ClusterListing,
+  type ListedDirectory,
+} from "./backup-listing";
+import {
+  FLOOR_MARKER_PREFIX,
+  segmentDirectoryPath,
+  formatSequenceNumber,
+  OPEN_MARKERS_DIRECTORY,
+} from "./backup-names";
 import type { BlobStore } from "./blobs/blob-store";
 import { BlobExistsError } from "./blobs/errors";
 import { inParallel } from "./in-parallel";
@@ -39,7 +49,10 @@ export class SegmentDirectories {
   /** The directories in which a backup is being written. */
   readonly #busy = new Set<string>();
   /** The directories of the last listing. `remaining` has the paths of their backups that this process hasn't removed since. */
-  #listed = new Map<string, { readonly directory: ListedDirectory; readonly remaining: Set<string>; floor: number }>();
+  #listed = new Map<
+    string,
+    { readonly directory: ListedDirectory; readonly remaining: Set<string>; floor: number }
+  >();
   /** How often each directory was found ready to be closed. */
   readonly #idleRounds = new Map<string, number>();
 
@@ -71,9 +84,14 @@ export class SegmentDirectories {
     const { name } = directory;
     this.#busy.add(name);
     try {
-      if (!directory.isOpen) await inParallel(OPEN_MARKERS, (marker) => this.#writeMarker(`${OPEN_MARKERS_DIRECTORY}/${name}/${marker}`));
+      if (!directory.isOpen)
+        await inParallel(OPEN_MARKERS, (marker) =>
+          this.#writeMarker(`${OPEN_MARKERS_DIRECTORY}/${name}/${marker}`),
+        );
       directory.isOpen = true;
-      const written = await write(`${segmentDirectoryPath(name)}${formatSequenceNumber(directory.nextNumber++)}-${id}`);
+      const written = await write(
+        `${segmentDirectoryPath(name)}${formatSequenceNumber(directory.nextNumber++)}-${id}`,
+      );
       directory.segments += segments;
       return written;
     } catch (error) {
@@ -108,7 +126,9 @@ export class SegmentDirectories {
       if (last === undefined) return;
       const floor = first?.number ?? last.number! + 1;
       if (floor <= listed.floor) return;
-      await this.#writeMarker(`${segmentDirectoryPath(directory.name)}${FLOOR_MARKER_PREFIX}${formatSequenceNumber(floor)}`);
+      await this.#writeMarker(
+        `${segmentDirectoryPath(directory.name)}${FLOOR_MARKER_PREFIX}${formatSequenceNumber(floor)}`,
+      );
       listed.floor = floor;
     });
   }
@@ -116,7 +136,8 @@ export class SegmentDirectories {
   /** Returns the directory for a new backup. A floor is right only if the backups of a directory are written one after the other, so a busy directory gets no second one. */
   #directoryFor(kind: DirectoryKind, id: string): OwnDirectory {
     const own = this.#writeDirectories.get(kind);
-    if (own && Math.max(own.segments, own.nextNumber) < SEGMENTS_PER_DIRECTORY && !this.#busy.has(own.name)) return own;
+    if (own && Math.max(own.segments, own.nextNumber) < SEGMENTS_PER_DIRECTORY && !this.#busy.has(own.name))
+      return own;
     const [time, , , random] = id.split("-");
     const directory = { name: `${time}-${kind}-${random}`, isOpen: false, nextNumber: 0, segments: 0 };
     this.#writeDirectories.set(kind, directory);
@@ -124,7 +145,8 @@ export class SegmentDirectories {
   }
 
   #abandon(directory: string): void {
-    for (const [kind, { name }] of this.#writeDirectories) if (name === directory) this.#writeDirectories.delete(kind);
+    for (const [kind, { name }] of this.#writeDirectories)
+      if (name === directory) this.#writeDirectories.delete(kind);
   }
 
   async #closeIfDue({ name, markers: notes }: ListedDirectory): Promise<void> {
@@ -133,7 +155,11 @@ export class SegmentDirectories {
     this.#idleRounds.set(name, rounds);
     if (rounds < CLOSE_AFTER.rounds) return;
     this.#idleRounds.delete(name);
-    if (this.#busy.has(name) || (await listSegmentDirectory(this.store, this.cluster, name)).backups.length > 0) return;
+    if (
+      this.#busy.has(name) ||
+      (await listSegmentDirectory(this.store, this.cluster, name)).backups.length > 0
+    )
+      return;
     for (const marker of notes) await this.store.delete(marker.name);
     this.#listed.delete(name);
   }

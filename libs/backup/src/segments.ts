@@ -58,7 +58,11 @@ export async function mergeBackups(
   };
   // It keeps the key of its parts, so that one key restores a whole chain.
   const storageOptions = { encryption: last.encryption, awaitsMerge: willBeMergedAgain(merged) };
-  return await repository.write({ ...merged, ...storageOptions }, filterChunks(concatenateSegments(repository, parts)), () => merged);
+  return await repository.write(
+    { ...merged, ...storageOptions },
+    filterChunks(concatenateSegments(repository, parts)),
+    () => merged,
+  );
 }
 
 function mergeTimestamps(manifests: readonly Manifest[]): RevisionTimestamp[] {

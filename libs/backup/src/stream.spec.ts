@@ -161,7 +161,10 @@ describe("a stream of backups", () => {
 
   it("keeps exactly one of two merges of the same pieces, whoever looks", () => {
     const [one, other] = [inStream(10, 20), inStream(10, 20, { random: "00000002" })];
-    expect([...findCoveredBackups([one, other]), ...findCoveredBackups([other, one])]).toEqual([other, other]);
+    expect([...findCoveredBackups([one, other]), ...findCoveredBackups([other, one])]).toEqual([
+      other,
+      other,
+    ]);
   });
 });
 
@@ -178,7 +181,11 @@ describe("planMerge", () => {
     ["leaves hours alone", pieces(1, 100, 3600), []],
     ["stops at 256 MiB", pieces(1, 60, 60, 100 << 20), [1, 181]],
     ["merges what lies before a hole, and nothing across it", [...pieces(1, 3), ...pieces(5, 70)], [1, 4]],
-    ["merges the rest of a stream that has ended", [...pieces(1, 3), sampleManifest({ revision: 9 })], [1, 4]],
+    [
+      "merges the rest of a stream that has ended",
+      [...pieces(1, 3), sampleManifest({ revision: 9 })],
+      [1, 4],
+    ],
   ])("%s", (_, backups, range) => {
     const parts = planMerge(backups);
     expect(parts.length > 0 ? [parts[0]!.sinceRevision, parts.at(-1)!.revision] : []).toEqual(range);

@@ -3,7 +3,13 @@
  *
  * A continuous backup writes a small segment each second, and later merges the segments. It also makes full backups without stopping. So an incremental backup can't name its parent: the parent will be merged, and a better one may be finished minutes later. Instead, all backups of one unbroken history share a stream id, and each incremental one says which log entries it covers. Any full backup and any incremental ones that leave no gap after it make a chain. They may overlap, because a restore skips what it already has.
  */
-import { backupId, type BackupRecord, type Manifest, type RevisionTimestamp, type StreamPosition } from "./manifest";
+import {
+  backupId,
+  type BackupRecord,
+  type Manifest,
+  type RevisionTimestamp,
+  type StreamPosition,
+} from "./manifest";
 
 export type InStream<B extends BackupRecord> = B & { readonly stream: StreamPosition };
 
@@ -104,13 +110,22 @@ export function chainInStream<B extends BackupRecord>(
   const chain: B[] = [base];
   for (const backup of incrementalsOf(stream)) {
     const reachedIndex = chain.at(-1)!.appliedIndex;
-    if (reachedIndex < index && backup.stream.sinceIndex <= reachedIndex && backup.appliedIndex > reachedIndex) chain.push(backup);
+    if (
+      reachedIndex < index &&
+      backup.stream.sinceIndex <= reachedIndex &&
+      backup.appliedIndex > reachedIndex
+    )
+      chain.push(backup);
   }
   return chain.at(-1)!.appliedIndex >= index ? chain : undefined;
 }
 
 export function isSameStream(first: BackupRecord, second: BackupRecord): boolean {
-  return first.stream !== undefined && first.stream.id === second.stream?.id && first.clusterId === second.clusterId;
+  return (
+    first.stream !== undefined &&
+    first.stream.id === second.stream?.id &&
+    first.clusterId === second.clusterId
+  );
 }
 
 /** Returns the ends of all segments of a backup. A backup that was not merged is a single segment. */

@@ -31,7 +31,10 @@ export function findSurroundingBackups(
   // Several backups may end at one revision, each with other users.
   const firstAtRevision = ends.find((end) => end.revision === revision && end.index < index);
   if (typeof target === "object" && "revision" in target && isAtEnd && firstAtRevision !== undefined)
-    return { earlier: chainToEnd(backups, firstAtRevision, revision), later: chainToEnd(backups, pointEnd, revision) };
+    return {
+      earlier: chainToEnd(backups, firstAtRevision, revision),
+      later: chainToEnd(backups, pointEnd, revision),
+    };
   if (isAtEnd && (time === undefined || time - pointEnd.time <= TIME_PRECISION_MS)) return undefined;
   const earlier = isAtEnd ? pointEnd : ends.findLast((end) => end.index < index && end.revision <= revision);
   const lastIndexByTime = time === undefined ? 0 : lastIndexThatSaw(backups, { revision, time });
@@ -55,7 +58,9 @@ export function findSurroundingBackups(
 function lastIndexThatSaw(backups: readonly Manifest[], { revision, time }: RevisionTimestamp): number {
   const indexes = backups.map(({ marks, appliedIndex }) => {
     const position = marks.findLastIndex((mark) => mark.revision === revision && mark.time <= time);
-    return position < 0 ? 0 : (marks.slice(position).find(({ index }) => index !== undefined)?.index ?? appliedIndex);
+    return position < 0
+      ? 0
+      : (marks.slice(position).find(({ index }) => index !== undefined)?.index ?? appliedIndex);
   });
   return maxOf(indexes);
 }

@@ -20,12 +20,16 @@ export class Timeline {
   }
 
   /** Returns the last point at or before `time`, and the next one after it. `undefined` if there is none before. */
-  at(time: number): (Omit<TimelinePoint, "index"> & { readonly next: RevisionTimestamp | undefined }) | undefined {
+  at(
+    time: number,
+  ): (Omit<TimelinePoint, "index"> & { readonly next: RevisionTimestamp | undefined }) | undefined {
     const position = this.#points.findLastIndex((point) => point.time <= time);
     const current = this.#points[position];
     if (current === undefined) return undefined;
     // At the exact time of a point, the revision is certain.
-    const next = this.#points.slice(position).find((point) => point.time >= time && point.isLeaderless !== true);
+    const next = this.#points
+      .slice(position)
+      .find((point) => point.time >= time && point.isLeaderless !== true);
     return {
       time: current.time,
       revision: current.revision,

@@ -26,7 +26,12 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
         ["b/10/x", 6],
         ["b/2", 3],
       ]);
-      expect((await listBlobs(store, "b")).map((each) => each.name)).toEqual(["b/1", "b/10/x", "b/2", "bb/1"]);
+      expect((await listBlobs(store, "b")).map((each) => each.name)).toEqual([
+        "b/1",
+        "b/10/x",
+        "b/2",
+        "bb/1",
+      ]);
       expect(await listBlobs(store, "")).toHaveLength(5);
       expect(await listBlobs(store, "nothing/")).toEqual([]);
     });
@@ -45,7 +50,9 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
     it("never replaces a blob", async () => {
       await using store = await open();
       await store.write("once", streamOfChunks(Buffer.from("first")));
-      await expect(store.write("once", streamOfChunks(Buffer.from("second")))).rejects.toThrow(BlobExistsError);
+      await expect(store.write("once", streamOfChunks(Buffer.from("second")))).rejects.toThrow(
+        BlobExistsError,
+      );
       expect((await contentOf(store, "once")).toString()).toBe("first");
     });
 

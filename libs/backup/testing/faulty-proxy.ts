@@ -61,7 +61,9 @@ async function handleRequest(
   if (fault === "failing") return void response.writeHead(500).end(errorText("InternalError", "Try again"));
   const md5 = createHash("md5").update(body).digest("base64");
   if (received.method === "PUT" && received.headers["content-md5"] !== md5)
-    return void response.writeHead(400).end(errorText("InvalidRequest", "Content-MD5 HTTP header is required"));
+    return void response
+      .writeHead(400)
+      .end(errorText("InvalidRequest", "Content-MD5 HTTP header is required"));
   const { status, headers, content } = await forward(server, received, body);
   if (fault === "lost") return void response.destroy();
   response.writeHead(status, headers);
@@ -75,7 +77,11 @@ interface UpstreamResponse {
   readonly content: Buffer;
 }
 
-function forward(server: string, { method, url, headers }: IncomingMessage, body: Buffer): Promise<UpstreamResponse> {
+function forward(
+  server: string,
+  { method, url, headers }: IncomingMessage,
+  body: Buffer,
+): Promise<UpstreamResponse> {
   return new Promise((resolve, reject) => {
     const options = { method, headers: { ...headers, connection: "close" } };
     const sent = request(new URL(url ?? "/", server), options, (response) => {

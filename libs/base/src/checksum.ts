@@ -27,7 +27,11 @@ let crc32cTables: Int32Array | undefined;
 /** Returns the CRC-32C of two concatenated chunks, given the CRC of each, like zlib's `crc32_combine`. A CRC is the remainder of a polynomial, and each byte of the second chunk multiplies the first chunk by x^8. */
 export function joinCrc32c(first: number, second: number, secondBytes: number): number {
   let crc = first;
-  for (let bit = 0, remainingBytes = secondBytes; remainingBytes > 0; bit += 1, remainingBytes = Math.floor(remainingBytes / 2)) {
+  for (
+    let bit = 0, remainingBytes = secondBytes;
+    remainingBytes > 0;
+    bit += 1, remainingBytes = Math.floor(remainingBytes / 2)
+  ) {
     byteFactors[bit] ??= multiplyPolynomials(byteFactors[bit - 1]!, byteFactors[bit - 1]!);
     if (remainingBytes % 2 === 1) crc = multiplyPolynomials(crc, byteFactors[bit]!);
   }

@@ -38,7 +38,8 @@ class Bench {
       const calls = decodeBatchRequest(copyBytes(message.payload));
       this.batches.push(calls);
       const responses = calls.map(respond).filter((given) => given !== undefined);
-      if (responses.length === calls.length) this.gateway.publish(message.reply!, encodeBatchResponse(responses));
+      if (responses.length === calls.length)
+        this.gateway.publish(message.reply!, encodeBatchResponse(responses));
     });
   }
 
@@ -308,7 +309,10 @@ describe("QuorateClient", () => {
         .commit(),
     );
     expect(
-      seen.compare?.map(({ key, rangeEnd }) => [decodeUtf8(key!), rangeEnd ? decodeUtf8(rangeEnd) : undefined]),
+      seen.compare?.map(({ key, rangeEnd }) => [
+        decodeUtf8(key!),
+        rangeEnd ? decodeUtf8(rangeEnd) : undefined,
+      ]),
     ).toEqual([
       ["lock", undefined],
       ["jobs/", "jobs0"],

@@ -42,7 +42,12 @@ import { withJson } from "./json";
 import { clientClosedError, invalidArgument, QuorateError } from "./errors";
 import { ExpiringLeases, rejectSharedLease, type TimeToLiveOptions } from "./kv/expiring-leases";
 import { readDeletedKeys, type DeletedKeys, type DeletedKeysOptions } from "./history/deleted-keys";
-import { readKeyHistory, type HistoryOptions, type KeyHistory, type HistorySource } from "./history/key-history";
+import {
+  readKeyHistory,
+  type HistoryOptions,
+  type KeyHistory,
+  type HistorySource,
+} from "./history/key-history";
 import { withTimes } from "./history/with-times";
 import { eventBatches, type EventSpan } from "./history/event-batches";
 import { PastEventsReader } from "./history/past-events";
@@ -305,7 +310,8 @@ export class QuorateClient implements AsyncDisposable {
     // A client that may not send its password learns that, and what to do, from its first call.
     const mayCall = options.credentials === undefined || connection.secrecy() === undefined;
     if (options.checkCluster !== false && mayCall) await requests.warnIfUnresponsive();
-    const clientOptions = options.cluster === undefined ? { ...options, cluster } : (options as ClientOptions);
+    const clientOptions =
+      options.cluster === undefined ? { ...options, cluster } : (options as ClientOptions);
     const client = new QuorateClient(
       withDefaultName(clientOptions),
       { ...dependencies, ...connected, requests },
@@ -636,7 +642,13 @@ export class QuorateClient implements AsyncDisposable {
       type: type === "NOSPACE" ? "no-space" : "corrupt",
       memberId,
     });
-    return this.#sendAlone(this.#subjects.api("maintenance", "alarm"), request, options, WRITE, () => undefined);
+    return this.#sendAlone(
+      this.#subjects.api("maintenance", "alarm"),
+      request,
+      options,
+      WRITE,
+      () => undefined,
+    );
   }
 
   /** Returns all members, confirmed by a quorum. With `serializable`, one member answers alone, and its list may be stale. */
@@ -742,7 +754,13 @@ export class QuorateClient implements AsyncDisposable {
   async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
     this.#checkLeaseId(id, "revoke");
     const request = etcdserverpb.LeaseRevokeRequest.encode({ ID: wireId(id) }).finish();
-    return this.#sendAlone(this.#subjects.api("lease", "revoke"), request, options, LEASE_CHANGE, () => undefined);
+    return this.#sendAlone(
+      this.#subjects.api("lease", "revoke"),
+      request,
+      options,
+      LEASE_CHANGE,
+      () => undefined,
+    );
   }
 
   /**
@@ -754,8 +772,12 @@ export class QuorateClient implements AsyncDisposable {
     this.#checkLeaseId(id, "renew");
     const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
     const request = LeaseKeepAliveRequest.encode({ ID: wireId(id) }).finish();
-    return this.#sendAlone(this.#subjects.api("lease", "keepalive"), request, options, LEASE_RENEWAL, (payload) =>
-      leaseTtl(decodeMessage("LeaseKeepAliveResponse", LeaseKeepAliveResponse, payload)),
+    return this.#sendAlone(
+      this.#subjects.api("lease", "keepalive"),
+      request,
+      options,
+      LEASE_RENEWAL,
+      (payload) => leaseTtl(decodeMessage("LeaseKeepAliveResponse", LeaseKeepAliveResponse, payload)),
     );
   }
 
@@ -901,7 +923,8 @@ export class QuorateClient implements AsyncDisposable {
       this.#shared.markers.close();
     }
     // End the workers' leases first, so that no handler fails because of the closed client while its job is still held.
-    for (const resource of [...this.#openResources]) if (resource instanceof WorkerLease) resource.end(clientClosedError());
+    for (const resource of [...this.#openResources])
+      if (resource instanceof WorkerLease) resource.end(clientClosedError());
     for (const resource of [...this.#openResources]) await resource[Symbol.asyncDispose]();
     // A write that was made before may wait for one of the watches, which have ended now.
     if (this.#root === this) await this.#shared.startingWatches.beforeWrite()?.catch(() => undefined);
@@ -1152,7 +1175,12 @@ export class QuorateClient implements AsyncDisposable {
 
   #newSender(
     options: CallSenderOptions,
-    { login, spans, policy, knownStore: store }: Pick<SharedParts, "login" | "spans" | "policy" | "knownStore">,
+    {
+      login,
+      spans,
+      policy,
+      knownStore: store,
+    }: Pick<SharedParts, "login" | "spans" | "policy" | "knownStore">,
   ): CallSender {
     return new CallSender(options, {
       transport: this.#dependencies.requests ?? this.#transport,

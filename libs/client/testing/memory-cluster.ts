@@ -167,7 +167,11 @@ export class MemoryCluster {
     if (offerRequest === undefined || !this.offersJobs) return undefined;
     const budget = { bytes: Infinity, rows: Infinity };
     const context = { store: this.#machine, budget, now: this.dependencies.clock.now() };
-    return this.#offers.offerJobs({ kind: "slice", request: decodeRangeRequest(bytes) }, offerRequest, context);
+    return this.#offers.offerJobs(
+      { kind: "slice", request: decodeRangeRequest(bytes) },
+      offerRequest,
+      context,
+    );
   }
 
   #compact(): void {

@@ -109,7 +109,9 @@ export class ScriptedFanout {
     if (this.#isRefused(message)) return;
     const { payload, reply } = message;
     const { stream, deliver, windowBytes, commands, parts } = decodeWatchOpen(Uint8Array.from(payload));
-    this.requestedRevisions.push(commands.flatMap((command) => (command.kind === "create" ? [command.next] : [])));
+    this.requestedRevisions.push(
+      commands.flatMap((command) => (command.kind === "create" ? [command.next] : [])),
+    );
     this.hub.open(stream, windowBytes, parts);
     this.#deliver.set(stream, deliver);
     this.hub.command(stream, 1, commands);

@@ -173,7 +173,10 @@ export class ScriptedStore {
   #range(bytes: Uint8Array): BatchCallResult {
     const request = decodeMessage("RangeRequest", etcdserverpb.RangeRequest, bytes);
     const { key, rangeEnd } = request;
-    const requested = { revision: saturatingNumber(request.revision), limit: saturatingNumber(request.limit) };
+    const requested = {
+      revision: saturatingNumber(request.revision),
+      limit: saturatingNumber(request.limit),
+    };
     invariant(requested.revision <= this.revision, "no range of the future is asked for");
     this.ranges.push(requested);
     if (requested.revision > 0 && requested.revision < this.compactRevision) {

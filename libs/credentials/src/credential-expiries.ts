@@ -50,7 +50,10 @@ export async function watchCredentials(
     for (const file of files) void file.read();
     otherCredentials();
   });
-  const listExpiries = (): CredentialFacts[] => [...files.flatMap(({ expiry: facts }) => facts ?? []), ...otherCredentials()];
+  const listExpiries = (): CredentialFacts[] => [
+    ...files.flatMap(({ expiry: facts }) => facts ?? []),
+    ...otherCredentials(),
+  ];
   activeSource = listExpiries;
   return {
     [Symbol.dispose]: () => {
@@ -94,7 +97,12 @@ class ExpiringFile {
 }
 
 function renewalTime({ from, to }: Validity): number {
-  return to - Math.round(Math.min(CERTIFICATE_DAYS_MIN * DAY_MS, REMAINING_LIFETIME_FRACTION_MIN * Math.max(0, to - from)));
+  return (
+    to -
+    Math.round(
+      Math.min(CERTIFICATE_DAYS_MIN * DAY_MS, REMAINING_LIFETIME_FRACTION_MIN * Math.max(0, to - from)),
+    )
+  );
 }
 
 function jwtValidity(content: Buffer): Validity | undefined {

@@ -44,10 +44,13 @@ describe("a database", () => {
   });
 
   it("with corruption is read to the end, or refused with a clear error", async () => {
-    const corruption = fc.array(fc.tuple(fc.nat(), fc.oneof(fc.nat(255), fc.constantFrom(0, 1, 2, 16, 255))), {
-      minLength: 1,
-      maxLength: 8,
-    });
+    const corruption = fc.array(
+      fc.tuple(fc.nat(), fc.oneof(fc.nat(255), fc.constantFrom(0, 1, 2, 16, 255))),
+      {
+        minLength: 1,
+        maxLength: 8,
+      },
+    );
     await fc.assert(
       fc.property(buckets, corruption, fc.nat(), (rows, bites, cut) => {
         const file = writtenDatabase(rows);
@@ -75,7 +78,9 @@ describe("a database", () => {
     expect(() => new DatabaseReader({ readAt: readFromMemory(new Uint8Array(8192)) })).toThrow(
       CorruptDatabaseError,
     );
-    expect(() => new DatabaseReader({ readAt: readFromMemory(new Uint8Array(0)) })).toThrow(/both are invalid/);
+    expect(() => new DatabaseReader({ readAt: readFromMemory(new Uint8Array(0)) })).toThrow(
+      /both are invalid/,
+    );
   });
 });
 

@@ -27,7 +27,10 @@ export function readRows(file: Uint8Array): Rows {
   const reader = new DatabaseReader({ readAt: readFromMemory(file) });
   const buckets = [...reader.bucketNames()].map((name) => {
     const rows = [...reader.bucket(name)!.rows()];
-    return [binaryString(name), rows.map(({ key, value }) => [copyBytes(key), copyBytes(value)] as const)] as const;
+    return [
+      binaryString(name),
+      rows.map(({ key, value }) => [copyBytes(key), copyBytes(value)] as const),
+    ] as const;
   });
   // `fromEntries` also works for a bucket named "__proto__"; an assignment would lose it.
   return Object.fromEntries(buckets) as Rows;

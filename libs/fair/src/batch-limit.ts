@@ -53,7 +53,9 @@ export class BatchLimit {
     const client = backlogs.get(gateway)?.client;
     let sameClientGateways = 0;
     for (const other of backlogs.values()) if (other.client === client) sameClientGateways += 1;
-    return sameClientGateways > 1 && sameClientGateways < backlogs.size ? this.#cost / sameClientGateways : this.#cost;
+    return sameClientGateways > 1 && sameClientGateways < backlogs.size
+      ? this.#cost / sameClientGateways
+      : this.#cost;
   }
 
   #probe(probes: number[], ms: number): void {

@@ -132,7 +132,9 @@ export class FairQueue<T> {
   newestOfLargestFlow(): Ticket<T> | undefined {
     let flow = this.#root;
     while (flow.first !== undefined && flow.activeChildren !== undefined)
-      flow = flow.activeChildren.items.reduce((largest, other) => (other.waitingCost > largest.waitingCost ? other : largest));
+      flow = flow.activeChildren.items.reduce((largest, other) =>
+        other.waitingCost > largest.waitingCost ? other : largest,
+      );
     return flow.last;
   }
 
@@ -184,7 +186,11 @@ function propagate<T>(changed: Flow<T>, waitingDelta: number, chargedCost: numbe
     if (parent === undefined) return;
     const activeChildren = parent.activeChildren!;
     if (flow.heapIndex < 0) flow.start = Math.max(flow.start, parent.virtualTime);
-    else if (waitingDelta < 0 && chargedCost > 0) parent.virtualTime = Math.max(parent.virtualTime + chargedCost / activeChildren.items.length, flow.start);
+    else if (waitingDelta < 0 && chargedCost > 0)
+      parent.virtualTime = Math.max(
+        parent.virtualTime + chargedCost / activeChildren.items.length,
+        flow.start,
+      );
     flow.start += chargedCost;
     if (first !== undefined) {
       flow.finish = flow.start + first.cost;

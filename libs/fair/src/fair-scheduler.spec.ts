@@ -2,7 +2,10 @@ import { FairScheduler } from "./fair-scheduler";
 
 function start(waitingCostMax = Infinity) {
   const posted: (() => void)[] = [];
-  const turns = new FairScheduler({ costPerTurn: 64, waitingCostMax }, { post: (task) => void posted.push(task) });
+  const turns = new FairScheduler(
+    { costPerTurn: 64, waitingCostMax },
+    { post: (task) => void posted.push(task) },
+  );
   const [served, refused] = [[] as string[], [] as string[]];
   const ask = (client: string, { cost = 1, mayRefuse = false } = {}) =>
     turns.add([client], {

@@ -269,7 +269,8 @@ export class GrpcConnection implements Disposable {
       for (let chunk = stream.read() as Buffer | null; chunk !== null; chunk = stream.read() as Buffer | null)
         readData(chunk);
       const message = `the connection to ${text} broke before the answer came${failure}`;
-      const wasNotSent = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM && id > this.#lastAcceptedStreamId;
+      const wasNotSent =
+        stream.rstCode === constants.NGHTTP2_REFUSED_STREAM && id > this.#lastAcceptedStreamId;
       listener.ended(status ?? { code: GrpcCode.UNAVAILABLE, message, wasNotSent });
     });
     return {

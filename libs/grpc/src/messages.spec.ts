@@ -22,7 +22,11 @@ function read(reader: MessageReader): string[] {
 
 describe("MessageReader", () => {
   it("finds the same messages wherever chunks end", () => {
-    const bytes = Buffer.concat([frameMessage(utf8("one")), frameMessage(utf8("")), frameMessage(utf8("three"))]);
+    const bytes = Buffer.concat([
+      frameMessage(utf8("one")),
+      frameMessage(utf8("")),
+      frameMessage(utf8("three")),
+    ]);
     for (let size = 1; size <= bytes.length; size += 1) {
       const reader = new MessageReader("", BYTES_MAX);
       const all: string[] = [];

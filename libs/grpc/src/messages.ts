@@ -66,7 +66,9 @@ export class MessageReader {
 
   /** The size of the incomplete message with its prefix, or 0 until the prefix has arrived. */
   get announcedBytes(): number {
-    return this.#bytes < PREFIX_BYTES ? 0 : PREFIX_BYTES + this.#contiguousBytes(PREFIX_BYTES).readUInt32BE(1);
+    return this.#bytes < PREFIX_BYTES
+      ? 0
+      : PREFIX_BYTES + this.#contiguousBytes(PREFIX_BYTES).readUInt32BE(1);
   }
 
   push(chunk: Uint8Array): void {

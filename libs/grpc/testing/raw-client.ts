@@ -70,7 +70,9 @@ export class RawClient {
   /** Sends the preface, empty settings and `frames`. @returns What the server answers, without the response to the settings. */
   async begin(...frames: readonly Buffer[]): Promise<string[]> {
     const responses = await this.send(PREFACE, frame(FrameType.SETTINGS, 0, 0), ...frames);
-    return responses.filter((response) => !response.startsWith("SETTINGS") && response !== "WINDOW_UPDATE 0 134465");
+    return responses.filter(
+      (response) => !response.startsWith("SETTINGS") && response !== "WINDOW_UPDATE 0 134465",
+    );
   }
 
   /** @returns A line for each frame that the server answers: type, stream, and what else matters. */

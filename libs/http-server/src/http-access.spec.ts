@@ -84,7 +84,9 @@ describe("HttpAccess", () => {
   ])("refuses %s at another host name with %s, and with a whitelist always", (url, status) => {
     const request = { method: "GET", url, headers: { host: "alias:2379", ...BROWSER } };
     expect(new HttpAccess({ ownUrls: [] }).findRefusal(request, false)?.status).toBe(status);
-    expect(new HttpAccess({ ownUrls: [], hostWhitelist: ["a"] }).findRefusal(request, false)?.status).toBe(421);
+    expect(new HttpAccess({ ownUrls: [], hostWhitelist: ["a"] }).findRefusal(request, false)?.status).toBe(
+      421,
+    );
   });
 
   it.each([{ origin: "http://other" }, BROWSER])("advises no flag that the server lacks: %j", (headers) => {

@@ -56,7 +56,8 @@ export async function ensureAddressesFree(urls: readonly string[]): Promise<void
 /** Listens on a TCP address. As in every Go program, `0.0.0.0` stands for all addresses, those of IPv6 too. */
 async function listenOnTcp(server: Server, url: string): Promise<void> {
   const address = await resolveListenAddress(url);
-  if (address.host !== "0.0.0.0" || portsOfSpecificHosts.has(address.port)) return startListening(server, address);
+  if (address.host !== "0.0.0.0" || portsOfSpecificHosts.has(address.port))
+    return startListening(server, address);
   // Falls back to IPv4, because the machine may have no IPv6, or another program may use this port on IPv6.
   await startListening(server, { ...address, host: "::" }).catch(() => startListening(server, address));
 }

@@ -122,7 +122,9 @@ export function mergeActivity(
       .sort((a, b) => a.secondsAgo - b.secondsAgo);
   return {
     total: sumLoads(freshReports.map(({ activity }) => activity.total)),
-    rankings: mapRankings((ranking) => mergeLoads(freshReports.flatMap(({ activity }) => activity.rankings[ranking]))),
+    rankings: mapRankings((ranking) =>
+      mergeLoads(freshReports.flatMap(({ activity }) => activity.rankings[ranking])),
+    ),
     seconds: mergeSeconds(mergeByAge(({ seconds }) => seconds)),
     slow: mergeByAge(({ slow }) => slow).slice(0, ROWS_MAX),
     slowed: mostThrottled(freshReports.flatMap(({ activity }) => activity.slowed)),

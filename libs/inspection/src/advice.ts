@@ -150,7 +150,10 @@ export function unresponsiveMemberProblem(
   if (!isShownAsVoter({ role }))
     return problem("It has no vote, so the majority doesn't need it.", removalAdvice("If it won't come"));
   if (hasAutoHeal !== true || isUnstarted)
-    return problem(removalAdvice("If it won't come"), hasAutoHeal === false && !isUnstarted && AUTO_HEAL_HINT);
+    return problem(
+      removalAdvice("If it won't come"),
+      hasAutoHeal === false && !isUnstarted && AUTO_HEAL_HINT,
+    );
   return problem(
     "The cluster heals itself if this member starts with an empty disk, or if a --spare or a new machine with --join takes its place.",
     removalAdvice("If none will come"),
@@ -158,7 +161,12 @@ export function unresponsiveMemberProblem(
 }
 
 /** Describes a member that responds to status requests, but acknowledges no writes to the leader. */
-export function notAcknowledgingProblem({ name, id, peerUrls, absence }: MemberOverview): Problem | undefined {
+export function notAcknowledgingProblem({
+  name,
+  id,
+  peerUrls,
+  absence,
+}: MemberOverview): Problem | undefined {
   if (absence === undefined) return undefined;
   const problem = { subject: name, state: "warning" } as const;
   if (absence === "snapshot")
@@ -197,7 +205,9 @@ export function noLeaderProblem(members: readonly MemberOverview[] = []): Proble
   );
   const advice = {
     kind: "restore-majority",
-    silent: members.flatMap((member) => (member.state === undefined && isShownAsVoter(member) ? member.name : [])),
+    silent: members.flatMap((member) =>
+      member.state === undefined && isShownAsVoter(member) ? member.name : [],
+    ),
     at: newest && { name: newest.name, dataDir: newest.state!.machine?.dataDir },
     standbySite: responding.find(isStandby)?.site,
   } as const;
@@ -240,7 +250,9 @@ export function missingVotersProblem(members: readonly MemberOverview[]): Proble
  *
  * @param membersWithLeader The members that do have a leader, each with its client URLs.
  */
-export function partitionProblem(membersWithLeader: readonly Pick<MemberOverview, "name" | "clientUrls">[]): Problem {
+export function partitionProblem(
+  membersWithLeader: readonly Pick<MemberOverview, "name" | "clientUrls">[],
+): Problem {
   const names = membersWithLeader.map(({ name }) => name).join(", ");
   const urls = membersWithLeader.flatMap(({ clientUrls }) => clientUrls).join();
   return {
@@ -308,7 +320,9 @@ export function otherClusterProblem({ name, state: memberState }: MemberOverview
 export function leaderlessCopyProblem(members: readonly MemberOverview[]): Problem | undefined {
   const moved = members.find(({ peerUrls: listedUrls, state }) => {
     const { peerUrls = [], vacated = [] } = state?.machine ?? {};
-    return vacated.some((url) => listedUrls.includes(url)) && !peerUrls.some((url) => listedUrls.includes(url));
+    return (
+      vacated.some((url) => listedUrls.includes(url)) && !peerUrls.some((url) => listedUrls.includes(url))
+    );
   });
   if (moved === undefined) return undefined;
   return {
@@ -351,7 +365,8 @@ export interface VoterStatus {
 export function unstartedVoterProblem(voters: readonly VoterStatus[]): Problem | undefined {
   const unresponsive = voters.filter(({ isResponding }) => !isResponding);
   const unstarted = unresponsive.filter(({ isUnstarted }) => isUnstarted);
-  if (unstarted.length === 0 || includesMajority(voters, ({ isResponding }) => isResponding)) return undefined;
+  if (unstarted.length === 0 || includesMajority(voters, ({ isResponding }) => isResponding))
+    return undefined;
   const ids = unstarted.map(({ id }) => id);
   const startedCount = voters.length - unstarted.length;
   const canRemove = isMajority(startedCount, voters.length);
@@ -395,7 +410,10 @@ export function spaceProblem(
 ): Problem | undefined {
   const { usedBytes, quotaBytes, keptBytes = 0, secondsLeft, compaction } = space;
   // etcd reports no compaction mode, and a newer build may report one that this build doesn't know.
-  const { usageRatio, remedy } = (compaction && SPACE_ADVICE[compaction]) ?? { usageRatio: 0.5, remedy: GENERAL_REMEDY };
+  const { usageRatio, remedy } = (compaction && SPACE_ADVICE[compaction]) ?? {
+    usageRatio: 0.5,
+    remedy: GENERAL_REMEDY,
+  };
   const isFullSoon = keptBytes > usageRatio * quotaBytes && (secondsLeft ?? Infinity) < DAY_SECONDS;
   if (quotaBytes === 0 || (!isFullSoon && usedBytes <= QUOTA_USAGE_RATIO_MAX * quotaBytes)) return undefined;
   const text = [
@@ -412,7 +430,8 @@ export function versionProblem(
 ): Problem | undefined {
   const namesByVersion = new Map<string, string[]>();
   for (const { name, state } of members)
-    if (state !== undefined) namesByVersion.set(state.version, [...(namesByVersion.get(state.version) ?? []), name]);
+    if (state !== undefined)
+      namesByVersion.set(state.version, [...(namesByVersion.get(state.version) ?? []), name]);
   if (namesByVersion.size <= 1) return undefined;
   const versions = [...namesByVersion.keys()]
     .sort()
@@ -468,7 +487,10 @@ function backupWarning(text: string, remedy: string): Problem {
 function unconfirmedProblem(backups: BackupFacts): Problem | undefined {
   const reason = unconfirmedText(backups);
   if (reason === undefined) return undefined;
-  return backupWarning(`they are unconfirmed: ${reason}`, `A restore may lose writes. ${BACKUP_STATUS_REMEDY}`);
+  return backupWarning(
+    `they are unconfirmed: ${reason}`,
+    `A restore may lose writes. ${BACKUP_STATUS_REMEDY}`,
+  );
 }
 
 /** Checks only whether backups are missing, overdue or lagging. {@link backupProblems} applies all rules. */
@@ -477,7 +499,8 @@ export function lateBackupProblem(backups: BackupFacts): Problem | undefined {
   const isBehind = continuous === true && lagMs > BACKUP_LAG_MS_MAX;
   if (!late && !isBehind && last !== undefined) return undefined;
   // The last failure may be long past. If `unconfirmed` is set, that is the current cause, and it has its own warning.
-  const reasonSuffix = lastFailure === undefined || unconfirmed !== undefined ? "" : `: ${lastFailure.reason}`;
+  const reasonSuffix =
+    lastFailure === undefined || unconfirmed !== undefined ? "" : `: ${lastFailure.reason}`;
   const symptom = isBehind
     ? backupLagText(backups)
     : `the last one is ${last === undefined ? "missing" : "too old"}`;

@@ -92,7 +92,8 @@ export function findProblems(overview: BasicOverview, context = getRemedyContext
     ? lostBrokerProblem(details?.lostBroker, context.hasLeader)
     : undefined;
   // Without a broker all members seem unresponsive, so the advice to start them or to recover would be wrong.
-  if (brokerProblem?.state === "error") return [brokerProblem, ...machineProblems({ ...overview, watchFault: undefined })];
+  if (brokerProblem?.state === "error")
+    return [brokerProblem, ...machineProblems({ ...overview, watchFault: undefined })];
   const blockingVoterProblem = context.hasLeader ? undefined : blockedQuorumProblem(overview);
   // If no member answers, the gateway knows nothing about their leader.
   const isLeaderless = !context.hasLeader && members.some(({ state }) => state !== undefined);
@@ -107,7 +108,9 @@ export function findProblems(overview: BasicOverview, context = getRemedyContext
     brokerProblem,
     witnessError,
     blockingVoterProblem ??
-      (isLeaderless && !isSplitBrain(otherClusterProblems(members)[0]) ? noLeaderProblem(members) : undefined),
+      (isLeaderless && !isSplitBrain(otherClusterProblems(members)[0])
+        ? noLeaderProblem(members)
+        : undefined),
     context.hasLeader ? missingVotersProblem(members) : undefined,
     healing === undefined ? undefined : healingProblem(healing),
     ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, context)),
@@ -231,7 +234,10 @@ function diskProblems({ name, state }: MemberOverview): Problem[] {
       text: `its disk is slow: an fsync takes ${numberText(syncMs)} ms`,
       remedy: "Stop other programs that use this disk, or move the member to a faster one.",
     });
-  if (disk !== undefined && disk.freeBytes < Math.min(FREE_DISK_RATIO_MIN * disk.sizeBytes, FREE_BYTES_ENOUGH))
+  if (
+    disk !== undefined &&
+    disk.freeBytes < Math.min(FREE_DISK_RATIO_MIN * disk.sizeBytes, FREE_BYTES_ENOUGH)
+  )
     problems.push({
       subject: name,
       state: "warning",

@@ -29,9 +29,11 @@ export function queueProblems(queues: readonly QueueFacts[]): Problem[] {
     text: `queues have ${omittedCount} more ${omittedCount === 1 ? "problem" : "problems"} like these`,
     remedy: "See `quorate queue list`.",
   };
-  return [...problems.slice(0, PROBLEMS_MAX), ...(omittedCount > 0 ? [omittedSummary] : [])].map((problem) => ({
-    subject: "queue",
-    state: "warning",
-    ...problem,
-  }));
+  return [...problems.slice(0, PROBLEMS_MAX), ...(omittedCount > 0 ? [omittedSummary] : [])].map(
+    (problem) => ({
+      subject: "queue",
+      state: "warning",
+      ...problem,
+    }),
+  );
 }

@@ -41,7 +41,10 @@ export function canReachEachOther(a: QuorumMember, b: QuorumMember): boolean {
  *
  * @param witness The state of the witness. Needed if `members` omits the members' reports about it.
  */
-export function assessQuorum(members: readonly QuorumMember[], witness = summarizeWitness(members)): QuorumStatus {
+export function assessQuorum(
+  members: readonly QuorumMember[],
+  witness = summarizeWitness(members),
+): QuorumStatus {
   const voters = members.filter(isShownAsVoter);
   const up = voters.filter(isUp);
   const margin = faultToleranceOverLinks(up, voters.length, canReachEachOther, {

@@ -26,13 +26,13 @@ export function groupBySite(members: readonly MemberOverview[]): SiteOverview[] 
   const names = [...new Set(members.flatMap(({ site }) => site ?? []))].sort();
   const membersAt = (name: string): MemberOverview[] => members.filter(({ site }) => site === name);
   return names.map((name) => {
-    const withoutSite = members.map((member) => (member.site === name ? { ...member, state: undefined } : member));
+    const withoutSite = members.map((member) =>
+      member.site === name ? { ...member, state: undefined } : member,
+    );
     const [mostUpToDate] = membersAt(name)
       .filter(isStandby)
       .filter(isUp)
-      .sort(
-        (a, b) => (a.lag?.seconds ?? Number.MAX_VALUE) - (b.lag?.seconds ?? Number.MAX_VALUE),
-      );
+      .sort((a, b) => (a.lag?.seconds ?? Number.MAX_VALUE) - (b.lag?.seconds ?? Number.MAX_VALUE));
     return {
       name,
       members: membersAt(name).map((member) => member.name),

@@ -58,7 +58,9 @@ export async function usageTree(
     weightOf(entry) > 0 && weightOf(entry) >= fraction * Math.abs(weightOf(root.total));
   const rows: UsageRow[] = [{ ...root.total, depth: 0 }];
   const addRows = async ({ entries }: Usage, depth: number): Promise<void> => {
-    const shown = entries.filter((entry) => depth === 1 || entry.isPrefix || hasFraction(entry, SHOWN_KEY_FRACTION_MIN));
+    const shown = entries.filter(
+      (entry) => depth === 1 || entry.isPrefix || hasFraction(entry, SHOWN_KEY_FRACTION_MIN),
+    );
     for (const entry of shown.sort((a, b) => weightOf(b) - weightOf(a)).slice(0, entriesMax)) {
       rows.push({ ...entry, depth });
       if (entry.isPrefix && depth < depthMax && hasFraction(entry, EXPANDED_FRACTION_MIN))

@@ -104,7 +104,8 @@ function witnessRemedy(
     half === undefined
       ? ""
       : " If `quorate recover` has deleted the object, both halves serve: stop one of them.";
-  if (faults.length > 0) return `${check}, or move the witness with \`quorate witness set\`.${splitBrainHint}`;
+  if (faults.length > 0)
+    return `${check}, or move the witness with \`quorate witness set\`.${splitBrainHint}`;
   if (hasUnresponsiveVoter) return "Bring the other voters back, or replace them.";
   return half === undefined
     ? "Wait a few seconds."

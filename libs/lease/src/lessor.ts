@@ -73,7 +73,8 @@ export class Lessor {
   promote(records: readonly LeaseRecord[], now: number): void {
     invariant(!this.#primary, "a lessor is promoted once per leadership");
     this.#primary = true;
-    const secondsLeft = ({ remainingSeconds, ttlSeconds }: LeaseRecord): number => remainingSeconds || ttlSeconds;
+    const secondsLeft = ({ remainingSeconds, ttlSeconds }: LeaseRecord): number =>
+      remainingSeconds || ttlSeconds;
     const ordered = [...records].sort((a, b) => secondsLeft(a) - secondsLeft(b));
     const startTime = now + this.options.electionTimeoutMs;
     const deadlines = spreadDeadlines(

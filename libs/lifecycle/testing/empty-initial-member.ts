@@ -6,7 +6,13 @@ export const EMPTY_RESPONSE = { kind: "empty", directoryId: "e", without: [] };
 
 /** Returns the responses of m2 and m3. */
 export function peerResponses(...responses: (object | undefined)[]): FakeResponses {
-  return { initialMembers: responses.map((response, index) => ({ id: BigInt(index + 2), name: `m${index + 2}`, response })) };
+  return {
+    initialMembers: responses.map((response, index) => ({
+      id: BigInt(index + 2),
+      name: `m${index + 2}`,
+      response,
+    })),
+  };
 }
 
 /**
@@ -20,6 +26,15 @@ export function begunResponse(directory?: string, copy?: object): object {
 }
 
 /** Returns the next step of m1, an empty initial member among three, with what the operator is told. */
-export function initialMemberStep(responses: FakeResponses, flags: Partial<Flags> = {}, overrides: Partial<StartInput> = {}): object {
-  return nextStepWithAdvice({ initialMembers: INITIAL_MEMBERS, ...flags }, EMPTY_DIRECTORY, responses, overrides);
+export function initialMemberStep(
+  responses: FakeResponses,
+  flags: Partial<Flags> = {},
+  overrides: Partial<StartInput> = {},
+): object {
+  return nextStepWithAdvice(
+    { initialMembers: INITIAL_MEMBERS, ...flags },
+    EMPTY_DIRECTORY,
+    responses,
+    overrides,
+  );
 }

@@ -18,7 +18,11 @@ export const REPLACED_ANCESTOR: Ancestor = {
 export const NEW_LINEAGE: Lineage = { clusterId: 9n, ancestors: [REPLACED_ANCESTOR] };
 export const SUCCESSOR_RECOVERY_ID = { clusterId: 9n, orderedAt: REPLACED_AT };
 export const OUTLIVING_LINEAGE = { ...OLD_LINEAGE, outlived: [SUCCESSOR_RECOVERY_ID] };
-export const FENCED: Side = { state: "fenced", clusterId: 8n, otherSide: { ...SUCCESSOR_RECOVERY_ID, nextRevision: 1000 } };
+export const FENCED: Side = {
+  state: "fenced",
+  clusterId: 8n,
+  otherSide: { ...SUCCESSOR_RECOVERY_ID, nextRevision: 1000 },
+};
 export const SERVING: Side = { state: "serving", clusterId: 9n, otherSide: { clusterId: 8n, orderedAt: 0 } };
 
 export const FAILED_OVER: Ancestor = {

@@ -8,10 +8,17 @@ export const NO_EFFECT = { changes: [], restarts: false };
 const LONG_MS = 60_000;
 
 /** Returns the review input of m1. A cluster with an odd id has the brokers of a forced or recovered one. */
-export function createReviewInput(overrides: Partial<ReviewInput>, initialMemberCount = 3, hasLeader = true): ReviewInput {
+export function createReviewInput(
+  overrides: Partial<ReviewInput>,
+  initialMemberCount = 3,
+  hasLeader = true,
+): ReviewInput {
   const flags: Flags = {
     ...FLAGS,
-    initialMembers: Array.from({ length: initialMemberCount }, (_, index) => ({ id: BigInt(index + 1), name: `m${index + 1}` })),
+    initialMembers: Array.from({ length: initialMemberCount }, (_, index) => ({
+      id: BigInt(index + 1),
+      name: `m${index + 1}`,
+    })),
     peerUrls: ["http://new1"],
     brokerClusterName: (cluster, id) => (id % 2n === 1n ? `${cluster}~${id}` : cluster),
   };

@@ -1,5 +1,13 @@
 import { describeRefusal, describeWait, startWarningText } from "../src/advice";
-import type { QueryResponses, StartInput, Flags, DiskState, PeerServerInfo, PeerLeaderNotice, OwnData } from "../src/inputs";
+import type {
+  QueryResponses,
+  StartInput,
+  Flags,
+  DiskState,
+  PeerServerInfo,
+  PeerLeaderNotice,
+  OwnData,
+} from "../src/inputs";
 import { ACTIVE_RECORD, NO_RECORD, type Identity, type MemberRecord, type Retired } from "../src/record";
 import { decide } from "../src/start";
 import type { Step } from "../src/step";
@@ -48,7 +56,12 @@ export const IDENTITY: Identity = {
 export const LINEAGE = { clusterId: 8n, mark: 5, ancestors: [] };
 export const AGREEMENT = { clusterId: 8n, directories: new Map([[1n, "d"]]) };
 /** The record of a member that has run. */
-export const USED_RECORD: MemberRecord = { ...ACTIVE_RECORD, directoryId: "d", identity: IDENTITY, lineage: LINEAGE };
+export const USED_RECORD: MemberRecord = {
+  ...ACTIVE_RECORD,
+  directoryId: "d",
+  identity: IDENTITY,
+  lineage: LINEAGE,
+};
 export const JOINING = { state: "joining", memberId: 7n } as const;
 export const ADMITTED = { state: "admitted", memberId: 7n } as const;
 export const CORRUPTION = {
@@ -180,5 +193,8 @@ export function withAdvice(step: Step | undefined, flags: Partial<Flags> = {}): 
     return { ...step, ...describeRefusal(step.reason, { ...FLAGS, ...flags }, "dir") };
   if (step?.kind === "wait") return { ...step, ...(step.reason && describeWait(step.reason)) };
   if (step?.kind === "run") return { ...step, texts: step.warnings.map(startWarningText) };
-  return { ...step, ...(step && "warning" in step && step.warning && { text: startWarningText(step.warning) }) };
+  return {
+    ...step,
+    ...(step && "warning" in step && step.warning && { text: startWarningText(step.warning) }),
+  };
 }

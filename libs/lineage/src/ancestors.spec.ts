@@ -29,7 +29,14 @@ it("a recovered cluster names each replaced cluster once, as exactly as it is kn
 it("--keep ranks a successor above a predecessor that has outlived it, even by a slow clock", () => {
   const replacedAt = 5000;
   const fork = { term: 2, index: 10, revision: 6 };
-  const replaced: Ancestor = { clusterId: 8n, mark: 5, fork, replacedAt, isInPlace: true, nextRevision: 1000 };
+  const replaced: Ancestor = {
+    clusterId: 8n,
+    mark: 5,
+    fork,
+    replacedAt,
+    isInPlace: true,
+    nextRevision: 1000,
+  };
   const successor: Lineage = { clusterId: 9n, ancestors: [replaced] };
   const outlived = [{ clusterId: 9n, orderedAt: replacedAt }];
   const predecessor: Lineage = { clusterId: 8n, mark: 5, ancestors: [], outlived };

@@ -56,12 +56,19 @@ export function ancestorsAfterForce({ ancestors }: Lineage): Ancestor[] {
 
 /** Returns the lineage after `quorate recover --keep`, by which the operator has given up all writes of `otherSide`. */
 export function withLossConfirmed(lineage: Lineage, otherSide: Ancestor, now: number): Lineage {
-  const replacedAt = Math.max(now + KEEP_GRACE_MS, recoveryConfirmedAt(lineage) + 1, (otherSide.replacedAt ?? 0) + 1);
+  const replacedAt = Math.max(
+    now + KEEP_GRACE_MS,
+    recoveryConfirmedAt(lineage) + 1,
+    (otherSide.replacedAt ?? 0) + 1,
+  );
   const [source, ...others] = lineage.ancestors;
   const isOtherSide = ({ clusterId }: Ancestor): boolean => clusterId === otherSide.clusterId;
   const confirmed = { ...(lineage.ancestors.find(isOtherSide) ?? otherSide), replacedAt };
   const first = isOtherSide(source!) ? [confirmed] : [source!, confirmed];
-  return { ...lineage, ancestors: limitAncestors([...first, ...others.filter((ancestor) => !isOtherSide(ancestor))]) };
+  return {
+    ...lineage,
+    ancestors: limitAncestors([...first, ...others.filter((ancestor) => !isOtherSide(ancestor))]),
+  };
 }
 
 /** Whether a successor began with the data of this ancestor. After repeated failovers, that also holds through an intermediate cluster that has added no entry. */

@@ -77,10 +77,7 @@ export const ANY_MARK = 0xffff_ffff;
 export const ANCESTORS_MAX = 4;
 
 export function isSameCluster(a: ClusterIdentity, b: ClusterIdentity): boolean {
-  return (
-    a.clusterId === b.clusterId &&
-    (a.mark === undefined || b.mark === undefined || a.mark === b.mark)
-  );
+  return a.clusterId === b.clusterId && (a.mark === undefined || b.mark === undefined || a.mark === b.mark);
 }
 
 /**

@@ -16,7 +16,8 @@ export function findReplacement(successor: Lineage, own: Lineage): Ancestor | un
   const successorAsAncestor = findAncestor(own, successor);
   if (isSameCluster(successor, own)) return undefined;
   if ((ownAsAncestor === undefined) !== (successorAsAncestor === undefined)) return ownAsAncestor;
-  const recency = recoveryConfirmedAt(successor) - recoveryConfirmedAt(own) || Number(successor.clusterId - own.clusterId);
+  const recency =
+    recoveryConfirmedAt(successor) - recoveryConfirmedAt(own) || Number(successor.clusterId - own.clusterId);
   if (recency < 0) return undefined;
   if (ownAsAncestor !== undefined) return ownAsAncestor;
   return areSiblings(successor, own)
@@ -35,7 +36,8 @@ function areSiblings(a: Lineage, b: Lineage): boolean {
 /** Whether a cluster has accepted writes after the latest recovery intent that `successor` knows of. */
 export function hasOutlived({ outlived = [] }: Pick<Lineage, "outlived">, successor: Lineage): boolean {
   return outlived.some(
-    (recovery) => recovery.clusterId === successor.clusterId && recovery.orderedAt >= recoveryConfirmedAt(successor),
+    (recovery) =>
+      recovery.clusterId === successor.clusterId && recovery.orderedAt >= recoveryConfirmedAt(successor),
   );
 }
 

@@ -22,6 +22,8 @@ export function formerNodeDirectories(directory: string): string[] {
 export function replacedNodeDirectories(directory: string): string[] {
   return [
     ...namesWithPrefix(directory, "member.old-").map((name) => join(directory, name)),
-    ...namesWithPrefix(directory, `${TAKEOVER_SUBDIRECTORY}.old-`).map((name) => join(directory, name, "member")),
+    ...namesWithPrefix(directory, `${TAKEOVER_SUBDIRECTORY}.old-`).map((name) =>
+      join(directory, name, "member"),
+    ),
   ];
 }

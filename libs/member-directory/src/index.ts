@@ -41,7 +41,13 @@ export {
   writeFence,
 } from "./node/fence-marker";
 export { BOOT_FILE, recoverMember, RecoveryRefusedError } from "./node/recover-member";
-export { reasonNotToQuarantine, SCRATCH_DIRECTORY, listQuarantined, quarantineData, SOURCES_FILE } from "./node/quarantine";
+export {
+  reasonNotToQuarantine,
+  SCRATCH_DIRECTORY,
+  listQuarantined,
+  quarantineData,
+  SOURCES_FILE,
+} from "./node/quarantine";
 export {
   checkRestoreTarget,
   unfinishedRestores,

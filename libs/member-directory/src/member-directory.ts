@@ -21,7 +21,9 @@ export function memberDirectory(options: DirectoryOptions): string {
 }
 
 export function resolveMemberDirectory(directory: string): string {
-  return hasTakenOver(directory) || isUntouchedEtcd(directory) ? join(directory, TAKEOVER_SUBDIRECTORY) : directory;
+  return hasTakenOver(directory) || isUntouchedEtcd(directory)
+    ? join(directory, TAKEOVER_SUBDIRECTORY)
+    : directory;
 }
 
 /** Returns the etcd data directory that contains this member's directory, or `undefined` if etcd has never run there. */
@@ -42,7 +44,9 @@ export function etcdDefaultDirectory(name: string): string | undefined {
 
 /** Whether Quorate has taken over this etcd data directory. It stays true if etcd's files were moved away since. */
 export function hasTakenOver(directory: string): boolean {
-  return [MEMBER_FILE, TAKEOVER_FILE].some((name) => existsSync(join(directory, TAKEOVER_SUBDIRECTORY, name)));
+  return [MEMBER_FILE, TAKEOVER_FILE].some((name) =>
+    existsSync(join(directory, TAKEOVER_SUBDIRECTORY, name)),
+  );
 }
 
 /** Whether this is an etcd data directory that Quorate hasn't used. An etcd that was started by mistake in a Quorate member's directory leaves its files there too. */

@@ -27,7 +27,10 @@ describe("the record of a recovered member", () => {
   });
 
   it("creates the directory of a reinstalled machine", async () => {
-    await writeMemberRecord(join(directory, "new"), { ...NO_RECORD, addresses: { rejoin: ["http://m1:2380"] } });
+    await writeMemberRecord(join(directory, "new"), {
+      ...NO_RECORD,
+      addresses: { rejoin: ["http://m1:2380"] },
+    });
     expect(readMemberRecord(join(directory, "new")).addresses.rejoin).toEqual(["http://m1:2380"]);
   });
 

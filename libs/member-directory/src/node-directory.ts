@@ -50,6 +50,10 @@ function classifyContents(path: string, { membership, directoryId }: MemberRecor
 function readCorruption(path: string): Corruption | undefined {
   const marker = readFence(path);
   return (
-    marker && { ...marker, memberId: ID.safeParse(marker.memberId).data, explanation: explainFence(path, marker) }
+    marker && {
+      ...marker,
+      memberId: ID.safeParse(marker.memberId).data,
+      explanation: explainFence(path, marker),
+    }
   );
 }

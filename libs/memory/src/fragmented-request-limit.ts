@@ -8,7 +8,10 @@ import type { MemoryPressure } from "./memory-pressure";
  * With enough memory they don't count. The client library sends the first part of each of its requests before any second part, so a
  * harmless burst of requests would exceed the limit for a moment, and be refused.
  */
-export function fragmentedRequestLimit(incomplete: IncompleteRequests, memory: MemoryPressure): RequestMemoryBudget {
+export function fragmentedRequestLimit(
+  incomplete: IncompleteRequests,
+  memory: MemoryPressure,
+): RequestMemoryBudget {
   return {
     hold(request, bytes, addedBytes) {
       if (memory.isUnderPressure) incomplete.track(request, bytes);

@@ -115,8 +115,12 @@ export class GcScheduler {
 
   #adjustCheckInterval(change: number): void {
     const { garbageBytes } = this.options;
-    const safeMs = Math.min(CHECK_INTERVAL_MS.max, Math.max(CHECK_INTERVAL_MS.usual, this.#toleratedGarbageBytes() / GROWTH_BYTES_PER_MS_MAX));
-    if (change > garbageBytes / 8) this.#checkIntervalMs = Math.max(CHECK_INTERVAL_MS.min, this.#checkIntervalMs / 4);
+    const safeMs = Math.min(
+      CHECK_INTERVAL_MS.max,
+      Math.max(CHECK_INTERVAL_MS.usual, this.#toleratedGarbageBytes() / GROWTH_BYTES_PER_MS_MAX),
+    );
+    if (change > garbageBytes / 8)
+      this.#checkIntervalMs = Math.max(CHECK_INTERVAL_MS.min, this.#checkIntervalMs / 4);
     else if (change < garbageBytes / 32) this.#checkIntervalMs *= 2;
     this.#checkIntervalMs = Math.min(this.#checkIntervalMs, safeMs);
   }
@@ -128,7 +132,8 @@ export class GcScheduler {
 
   #hasOldGarbage(): boolean {
     return (
-      this.#bytes - this.#fullFloor > IDLE_BYTES && this.dependencies.clock.now() - this.#lastRoutineGcAt >= ROUTINE_MS
+      this.#bytes - this.#fullFloor > IDLE_BYTES &&
+      this.dependencies.clock.now() - this.#lastRoutineGcAt >= ROUTINE_MS
     );
   }
 

@@ -82,7 +82,9 @@ export class IncompleteRequests {
     this.#bytes += addedBytes;
     host.bytes += addedBytes;
     const lacksProgress = previous !== undefined && bytes - previous.bytesAtProgress < PROGRESS_BYTES;
-    const progress = lacksProgress ? { ...previous, bytes } : { bytes, progressedAt: this.clock.now(), bytesAtProgress: bytes };
+    const progress = lacksProgress
+      ? { ...previous, bytes }
+      : { bytes, progressedAt: this.clock.now(), bytesAtProgress: bytes };
     for (const requests of [this.#requests, host.requests]) {
       if (!lacksProgress) requests.delete(request);
       requests.set(request, progress);
@@ -109,7 +111,9 @@ export class IncompleteRequests {
 
   /** Picks the request to refuse. It skips requests that are well ahead and still growing. Otherwise a flood would let none finish. */
   #pickVictim(): IncompleteRequest {
-    const host = [...this.#hosts.values()].reduce((largest, other) => (other.bytes > largest.bytes ? other : largest));
+    const host = [...this.#hosts.values()].reduce((largest, other) =>
+      other.bytes > largest.bytes ? other : largest,
+    );
     const aheadBytes = Math.max(PROGRESS_BYTES, (AHEAD_FACTOR * host.bytes) / host.requests.size);
     const now = this.clock.now();
     for (const [request, { bytes, progressedAt: since }] of host.requests)
@@ -126,11 +130,14 @@ export class IncompleteRequests {
   #startTimer(): Timer | undefined {
     const [oldest] = this.#requests.values();
     if (oldest === undefined) return undefined;
-    return this.clock.setTimer(Math.max(0, oldest.progressedAt + this.options.timeoutMs - this.clock.now()), () => {
-      const [next] = this.#requests;
-      if (next !== undefined && this.clock.now() - next[1].progressedAt >= this.options.timeoutMs)
-        this.#giveUp(next[0], "too-late");
-      this.#timer = this.#startTimer();
-    });
+    return this.clock.setTimer(
+      Math.max(0, oldest.progressedAt + this.options.timeoutMs - this.clock.now()),
+      () => {
+        const [next] = this.#requests;
+        if (next !== undefined && this.clock.now() - next[1].progressedAt >= this.options.timeoutMs)
+          this.#giveUp(next[0], "too-late");
+        this.#timer = this.#startTimer();
+      },
+    );
   }
 }

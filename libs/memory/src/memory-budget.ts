@@ -99,7 +99,10 @@ export interface MemoryBudget {
  *
  * @param configuredLimit The value of `--memory-limit`.
  */
-export function memoryBudget(configuredLimit: number | undefined, limit = resolveMemoryLimit(configuredLimit)): MemoryBudget {
+export function memoryBudget(
+  configuredLimit: number | undefined,
+  limit = resolveMemoryLimit(configuredLimit),
+): MemoryBudget {
   const bytes = Math.max(SIZED_BYTES_MIN, limit.availableBytes ?? limit.bytes);
   const divisibleBytes = bytes - FIXED_BYTES;
   const portion = (divisor: number, min: number, max: number): number =>

@@ -34,7 +34,8 @@ export function resolveMemoryLimit(
   { machineBytes, containerBytes }: AvailableMemory = availableMemory(),
 ): MemoryLimit {
   const availableBytes = Math.min(machineBytes, containerBytes);
-  if (configuredLimit !== undefined && configuredLimit <= availableBytes) return { bytes: configuredLimit, source: "option" };
+  if (configuredLimit !== undefined && configuredLimit <= availableBytes)
+    return { bytes: configuredLimit, source: "option" };
   const source = containerBytes < machineBytes ? "container" : "machine";
   if (availableBytes < MEMORY_LIMIT_MIN) return { bytes: MEMORY_LIMIT_MIN, source, availableBytes };
   if (source === "container" || configuredLimit !== undefined) return { bytes: availableBytes, source };
@@ -67,7 +68,8 @@ export function containerMemory(root = "/"): number {
   let lowest = Infinity;
   // A container may see its own cgroup at the root, while the listed path is the host's and doesn't exist inside.
   for (let group = v1Group ?? /^0::(\/.*)$/m.exec(groups)?.[1] ?? "/"; ; group = dirname(group)) {
-    for (const file of files) lowest = Math.min(lowest, Number(readSystemFile(join(mount, group, file))) || Infinity);
+    for (const file of files)
+      lowest = Math.min(lowest, Number(readSystemFile(join(mount, group, file))) || Infinity);
     if (group === "/") return lowest;
   }
 }

@@ -9,7 +9,11 @@ export interface MemoryPressure {
   recordAllocation(bytes: number): void;
 }
 
-export const NO_PRESSURE: MemoryPressure = { isUnderPressure: false, isCritical: false, recordAllocation: () => undefined };
+export const NO_PRESSURE: MemoryPressure = {
+  isUnderPressure: false,
+  isCritical: false,
+  recordAllocation: () => undefined,
+};
 
 export interface PressureGaugeDependencies {
   readonly clock: Pick<Clock, "now">;

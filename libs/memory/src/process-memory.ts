@@ -125,7 +125,8 @@ export class ProcessMemory implements MemoryPressure {
 
   #brokerRss(): number {
     const now = systemClock.now();
-    if (this.brokerPid === undefined || now - this.#brokerMeasuredAt < BROKER_POLL_MS) return this.#brokerBytes;
+    if (this.brokerPid === undefined || now - this.#brokerMeasuredAt < BROKER_POLL_MS)
+      return this.#brokerBytes;
     this.#brokerMeasuredAt = now;
     this.#brokerBytes = statusBytes(this.brokerPid, "VmRSS");
     return this.#brokerBytes;

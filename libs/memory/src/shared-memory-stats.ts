@@ -9,7 +9,9 @@ const HEADROOM_INDEX = 2 * THREADS.length;
 export class SharedMemoryStats {
   readonly #cells: Float64Array;
 
-  constructor(readonly memory = new SharedArrayBuffer((HEADROOM_INDEX + 1) * Float64Array.BYTES_PER_ELEMENT)) {
+  constructor(
+    readonly memory = new SharedArrayBuffer((HEADROOM_INDEX + 1) * Float64Array.BYTES_PER_ELEMENT),
+  ) {
     this.#cells = new Float64Array(memory);
   }
 

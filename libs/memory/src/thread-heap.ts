@@ -18,7 +18,10 @@ const GC_OPTIONS = {
   shrink: { type: "major", flavor: "last-resort" },
 } as const;
 
-export function shareBudget({ garbageBytes, shrinkAfterMs }: GcSchedulerOptions, stats: SharedMemoryStats): void {
+export function shareBudget(
+  { garbageBytes, shrinkAfterMs }: GcSchedulerOptions,
+  stats: SharedMemoryStats,
+): void {
   setEnvironmentData(SHARED_BUDGET, {
     garbageBytes,
     shrinkAfterMs,

@@ -33,7 +33,12 @@ export { keyFromBinaryString, readNamed } from "./rows/named-rows";
 export { prefixSizes, type PartSize, type PrefixSizes, type Steps } from "./counts/prefix-sizes";
 export { range, rangeSlice, type RangeSlice } from "./ranges/range";
 export { isSpent, type RangeBudget } from "./ranges/range-budget";
-export { changesAfter, RetainedHistoryFilter, retainedLatestVersion, retainedLargeValue } from "./history/readable-history";
+export {
+  changesAfter,
+  RetainedHistoryFilter,
+  retainedLatestVersion,
+  retainedLargeValue,
+} from "./history/readable-history";
 export { ReplayMismatchError, ReplaySession } from "./sessions/replay-session";
 export { ReadTxn, readsRanges, type ReadTxnResult } from "./transactions/read-txn";
 export { CachedView } from "./caches/cached-view";

@@ -196,7 +196,11 @@ export class NaiveStore {
   #deleteRange(request: DeleteRangeRequest): DeleteRangeResponse {
     const prevKvs = this.#keyValuesInRange(request, this.revision + 1);
     for (const { key } of prevKvs) this.#record(key, undefined);
-    return { revision: this.#visibleRevision(), deleted: prevKvs.length, prevKvs: request.prevKv ? prevKvs : [] };
+    return {
+      revision: this.#visibleRevision(),
+      deleted: prevKvs.length,
+      prevKvs: request.prevKv ? prevKvs : [],
+    };
   }
 
   #range(request: RangeRequest): RangeResponse {
@@ -236,7 +240,8 @@ export class NaiveStore {
 
   #evaluateCompare(compare: Compare): boolean {
     const kvs = this.#keyValuesInRange(compare, this.revision);
-    if (kvs.length === 0) return compare.target.kind !== "value" && matchesOperator(compare, 0n - numericOperand(compare));
+    if (kvs.length === 0)
+      return compare.target.kind !== "value" && matchesOperator(compare, 0n - numericOperand(compare));
     return kvs.every((kv) => {
       switch (compare.target.kind) {
         case "value":

@@ -35,7 +35,11 @@ export function separateLargeValues(view: ReadView, batch: WriteBatch, inlineByt
     batch.put(column, key, value);
   };
   for (const [key, row] of readAllRows(view, "history")) {
-    if (isEndRowKey(key) || readSupersedingRevision(row) === 0 || valueOfHistory(row).length <= inlineBytesMax)
+    if (
+      isEndRowKey(key) ||
+      readSupersedingRevision(row) === 0 ||
+      valueOfHistory(row).length <= inlineBytesMax
+    )
       continue;
     put("history", endRowKey(key), encodeEndRow(readSupersedingRevision(row), UNPOOLED_ALLOCATOR));
     writeUint64(row, SUPERSEDING_FIELD, 0);
@@ -43,7 +47,11 @@ export function separateLargeValues(view: ReadView, batch: WriteBatch, inlineByt
   }
   for (const [key, row] of readAllRows(view, "latest")) {
     if (hasSeparateValue(row) || valueBytesOfLatest(row) <= inlineBytesMax) continue;
-    put("history", historyKey(key, modRevisionOfLatest(row)), toHistoryRow(row, 0 as Revision, UNPOOLED_ALLOCATOR));
+    put(
+      "history",
+      historyKey(key, modRevisionOfLatest(row)),
+      toHistoryRow(row, 0 as Revision, UNPOOLED_ALLOCATOR),
+    );
     put("latest", key, toSeparateLatestRow(row));
   }
   return growth;

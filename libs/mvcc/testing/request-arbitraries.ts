@@ -159,5 +159,7 @@ export function resolveRevisions<T>(request: T, current: number): T {
 }
 
 function absolute(revision: number, current: number): number {
-  return revision < RELATIVE_REVISION_BASE - 1 ? revision : Math.max(0, current - (revision - RELATIVE_REVISION_BASE));
+  return revision < RELATIVE_REVISION_BASE - 1
+    ? revision
+    : Math.max(0, current - (revision - RELATIVE_REVISION_BASE));
 }

@@ -3,7 +3,8 @@ import { clusterNameFromToken } from "./cluster-token";
 
 describe("clusterNameOf", () => {
   it("keeps a token that is a valid name", () => {
-    for (const token of ["etcd-cluster", "A_1", "x".repeat(64)]) expect(clusterNameFromToken(token)).toBe(token);
+    for (const token of ["etcd-cluster", "A_1", "x".repeat(64)])
+      expect(clusterNameFromToken(token)).toBe(token);
   });
 
   it("makes a different valid name of every other token", () => {

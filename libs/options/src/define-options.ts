@@ -48,7 +48,10 @@ export type OptionsOf<D extends OptionDefinitions> = {
 };
 
 /** Picks from `options` the values that `definitions` defines. */
-export function pickOptions<D extends OptionDefinitions>(definitions: D, options: OptionsOf<D>): OptionsOf<D> {
+export function pickOptions<D extends OptionDefinitions>(
+  definitions: D,
+  options: OptionsOf<D>,
+): OptionsOf<D> {
   return Object.fromEntries(Object.keys(definitions).map((name) => [name, options[name]])) as OptionsOf<D>;
 }
 
@@ -243,7 +246,15 @@ function describeAllowedValues(schema: z.ZodType): string | undefined {
 }
 
 function formatHelp(setting: Setting): string {
-  const { description, env, isSwitch, allowed, unit, default: defaultValue, isRequired } = summarizeSetting(setting);
+  const {
+    description,
+    env,
+    isSwitch,
+    allowed,
+    unit,
+    default: defaultValue,
+    isRequired,
+  } = summarizeSetting(setting);
   const details = [`env ${env}`];
   if (!isSwitch && allowed !== undefined)
     details.unshift(unit === undefined ? allowed : `${allowed}, in ${unit}`);
@@ -287,7 +298,9 @@ function toProblem(
   return {
     source,
     given:
-      setting.option.secret === true || setting.option.mayHoldPassword === true ? undefined : formatValue(value),
+      setting.option.secret === true || setting.option.mayHoldPassword === true
+        ? undefined
+        : formatValue(value),
     allowed: needs,
   };
 }

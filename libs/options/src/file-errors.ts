@@ -21,7 +21,8 @@ const REASONS: Readonly<Record<string, string>> = {
  */
 export function describeFileError(error: unknown, createdPath?: string): string {
   const { code = "" } = asError(error) as NodeJS.ErrnoException;
-  const cause = code === "ENOENT" && createdPath !== undefined ? (parentDirectoryError(createdPath) ?? code) : code;
+  const cause =
+    code === "ENOENT" && createdPath !== undefined ? (parentDirectoryError(createdPath) ?? code) : code;
   return REASONS[cause] ?? messageOf(error);
 }
 

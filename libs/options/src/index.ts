@@ -20,7 +20,13 @@ export {
 } from "./define-options";
 export { dnsSearchNames } from "./dns-search";
 export { parseDurationMs } from "./duration";
-export { fileSystemAdvice, inspectFileSystem, freeSpaceAdvice, formatMebibytes, listDataDirectory } from "./file-system";
+export {
+  fileSystemAdvice,
+  inspectFileSystem,
+  freeSpaceAdvice,
+  formatMebibytes,
+  listDataDirectory,
+} from "./file-system";
 export { failure, ok, warning, type Finding } from "./finding";
 export {
   isEncryptedUrl,

@@ -35,7 +35,10 @@ export const SERVICE_OPTIONS = {
     description: "Name of the cluster; part of every NATS subject",
     default: "default",
     // `quorate member` has this option under etcd's name.
-    alias: { flag: "initial-cluster-token", schema: matching(/.*/s, "any text").transform(clusterNameFromToken) },
+    alias: {
+      flag: "initial-cluster-token",
+      schema: matching(/.*/s, "any text").transform(clusterNameFromToken),
+    },
   },
   natsUrl: {
     schema: listOf(brokerAddress),

@@ -75,7 +75,10 @@ export const TLS_SETTINGS = {
   },
   cipherSuites: {
     schema: listOf(
-      matching(new RegExp([...TLS12_SUITES.keys(), ...TLS13_SUITES].join("|")), "the IANA name of a cipher suite"),
+      matching(
+        new RegExp([...TLS12_SUITES.keys(), ...TLS13_SUITES].join("|")),
+        "the IANA name of a cipher suite",
+      ),
     ).optional(),
     description: "Cipher suites for TLS 1.2, by their IANA names",
   },
@@ -124,7 +127,12 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
       problems.push("an https:// or tls:// address needs --cert-file and --key-file, or --auto-tls");
   }
   const restrictingFlags = listSetFlags(settings, ["clientCrlFile", "clientCertAllowedHostname"]);
-  if (urls.some(isEncryptedUrl) && restrictingFlags !== "" && !settings.clientCertAuth && !settings.trustedCaFile)
+  if (
+    urls.some(isEncryptedUrl) &&
+    restrictingFlags !== "" &&
+    !settings.clientCertAuth &&
+    !settings.trustedCaFile
+  )
     problems.push(
       `${restrictingFlags} would have no effect: clients are not asked for a certificate. Give --trusted-ca-file, or leave these flags out`,
     );
@@ -158,7 +166,8 @@ export function tlsWarnings(settings: TlsSettings): string[] {
   if (settings.autoTls === true && certFile !== undefined)
     warnings.push("--auto-tls has no effect, because there is a --cert-file");
   const weak =
-    settings.cipherSuites?.filter((name) => TLS12_SUITES.has(name) && TLS12_SUITES.get(name) === undefined) ?? [];
+    settings.cipherSuites?.filter((name) => TLS12_SUITES.has(name) && TLS12_SUITES.get(name) === undefined) ??
+    [];
   if (weak.length > 0) warnings.push(`--cipher-suites: ${weak.join(", ")} can't be offered, as too weak`);
   if (clientCertAuth && trustedCaFile === undefined)
     warnings.push("--client-cert-auth without --trusted-ca-file accepts the CAs that the system trusts");

@@ -52,7 +52,9 @@ export class PortReservations implements Disposable {
 
   /** Reserves the first of `preferred` that is free, or else a fallback port. An ephemeral port is the last resort, because it could be taken before its server listens. */
   async choose(host: string, preferred: readonly number[]): Promise<number> {
-    const fallbackPorts = Array.from({ length: FALLBACK_RANGE.tries }, () => randomInt(FALLBACK_RANGE.lowest, FALLBACK_RANGE.highest));
+    const fallbackPorts = Array.from({ length: FALLBACK_RANGE.tries }, () =>
+      randomInt(FALLBACK_RANGE.lowest, FALLBACK_RANGE.highest),
+    );
     for (const port of [...preferred, ...fallbackPorts]) if (await this.tryReserve(host, port)) return port;
     return await freePort(host);
   }

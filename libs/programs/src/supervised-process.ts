@@ -172,8 +172,16 @@ export class SupervisedProcess {
 }
 
 /* eslint-disable quorate/no-blocking-calls -- only commands and tests give a file as the output */
-function spawnChild({ command, env, output, isDetached = false, isBackground, guard }: LaunchOptions): ChildProcess {
-  const shell = guard === undefined ? [] : ["/bin/sh", "-c", GUARD_SCRIPT, "sh", guard.signal, guard.directory ?? ""];
+function spawnChild({
+  command,
+  env,
+  output,
+  isDetached = false,
+  isBackground,
+  guard,
+}: LaunchOptions): ChildProcess {
+  const shell =
+    guard === undefined ? [] : ["/bin/sh", "-c", GUARD_SCRIPT, "sh", guard.signal, guard.directory ?? ""];
   const [program = "", ...args] = [...shell, ...command];
   const log = typeof output === "string" ? openSync(output, "a") : "pipe";
   const child = spawn(program, args, {

@@ -61,5 +61,8 @@ export function findAbandonedJobs(
 /** Returns an id that is above `first`, and not above `last`. */
 function midpointId(first: Uint8Array, last: Uint8Array): Uint8Array {
   const firstDifference = last.findIndex((byte, index) => byte !== first[index]);
-  return Uint8Array.of(...last.subarray(0, firstDifference), Math.ceil(((first[firstDifference] ?? -1) + last[firstDifference]!) / 2));
+  return Uint8Array.of(
+    ...last.subarray(0, firstDifference),
+    Math.ceil(((first[firstDifference] ?? -1) + last[firstDifference]!) / 2),
+  );
 }

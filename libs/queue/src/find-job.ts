@@ -63,7 +63,8 @@ export class JobFinder {
       tx.get(layout.of("ids", id)),
     ]);
     if ((job ?? dead) !== undefined) return id;
-    const byGeneratedId = isGeneratedId(id) && name === undefined ? await this.#findByGeneratedId(id) : undefined;
+    const byGeneratedId =
+      isGeneratedId(id) && name === undefined ? await this.#findByGeneratedId(id) : undefined;
     if (byGeneratedId !== undefined) return byGeneratedId;
     const hasId = (storedId: string): boolean => chosenPartOf(storedId) === escapedId(id);
     if (choice === "newest") {

@@ -27,16 +27,13 @@ export class JobChanges {
     deleteAll(tx, [...JOB_PARTS.map((part) => job[part]), job.delayed]);
     const name = layout.nameOf(job.id);
     if (name === undefined) return true;
-    const [nameKey, idKey] = await Promise.all([
-      tx.get(name),
-      tx.get(layout.of("ids", toPublicId(job.id))),
-    ]);
+    const [nameKey, idKey] = await Promise.all([tx.get(name), tx.get(layout.of("ids", toPublicId(job.id)))]);
     if (nameKey !== undefined && nameKey.text !== job.id) return true;
     const predecessorId = job.jobs && parseExcused(job.jobs, job.excused).after;
-    if (predecessorId !== undefined && (await tx.get(layout.of("jobs", predecessorId))) !== undefined) tx.put(name, predecessorId);
+    if (predecessorId !== undefined && (await tx.get(layout.of("jobs", predecessorId))) !== undefined)
+      tx.put(name, predecessorId);
     else tx.delete(name);
-    if (idKey !== undefined && (idKey.text === job.id || isWithoutValue(idKey)))
-      tx.delete(idKey.keyText);
+    if (idKey !== undefined && (idKey.text === job.id || isWithoutValue(idKey))) tx.delete(idKey.keyText);
     return true;
   }
 

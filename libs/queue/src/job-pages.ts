@@ -76,7 +76,10 @@ export async function readPage(
     }
   }
   const last = entries[consumed - 1];
-  return { jobs, ...(consumed < entries.length && { next: encodeCursor(state, last!.position ?? last!.id) }) };
+  return {
+    jobs,
+    ...(consumed < entries.length && { next: encodeCursor(state, last!.position ?? last!.id) }),
+  };
 }
 
 function atOneRevision(store: QueueStore): ReadRanges {
@@ -155,7 +158,12 @@ async function findRunning(...[from, count, layout, read]: Parameters<FindEntrie
   let remainingRange = layout.between("taken", from);
   let foundAtFront = 0;
   for (let limit = count; ; limit = Math.min(SCAN_KEYS, 2 * limit)) {
-    const ends = [false, true].map((isDescending) => ({ ...remainingRange, limit, keysOnly: true, isDescending }));
+    const ends = [false, true].map((isDescending) => ({
+      ...remainingRange,
+      limit,
+      keysOnly: true,
+      isDescending,
+    }));
     const [front, back] = await read(ends);
     foundAtFront += collectRunning(front!.keyValues);
     collectRunning(back!.keyValues);

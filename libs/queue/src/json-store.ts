@@ -47,7 +47,10 @@ export function jsonQueueStore(send: SendTxn): QueueStore {
     },
     isTooLarge: (error) => error instanceof Error && error.message.includes("request is too large"),
     async copy(from, to) {
-      const request = { compare: [unchangedCompareJson(from.keyText, from)], success: [writeJson(to, from.value)] };
+      const request = {
+        compare: [unchangedCompareJson(from.keyText, from)],
+        success: [writeJson(to, from.value)],
+      };
       return (await txn(request)).succeeded === true;
     },
   };
@@ -83,14 +86,17 @@ class JsonTransaction implements JobTransaction {
   /** Returns the writes, on the condition that no key has changed that was read. `undefined`: there are none. */
   async request(): Promise<object | undefined> {
     if (this.#writes.size === 0) return undefined;
-    const compare = [...this.#reads].map(async ([key, storedKey]) => unchangedCompareJson(key, await storedKey));
+    const compare = [...this.#reads].map(async ([key, storedKey]) =>
+      unchangedCompareJson(key, await storedKey),
+    );
     const success = [...this.#writes].map(([key, value]) => writeJson(key, value));
     return { compare: await Promise.all(compare), success };
   }
 
   async #read(key: string): Promise<StoredKey | undefined> {
     const reads = [{ start: encodeUtf8(key) }];
-    const result = this.#revision?.then((revision) => this.store.read(reads, revision)) ?? this.store.read(reads);
+    const result =
+      this.#revision?.then((revision) => this.store.read(reads, revision)) ?? this.store.read(reads);
     if (this.#revision === undefined) {
       this.#revision = result.then(({ revision }) => revision);
       this.#revision.catch(() => undefined); // this call reports the failure

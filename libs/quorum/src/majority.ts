@@ -15,7 +15,8 @@ export function isMajority(count: number, voters: number): boolean {
 /** Whether `subset` is exactly half of `voters`. A half shares a voter with every majority, but not with the other half. */
 export function isHalf<Voter>(subset: readonly Voter[], voters: readonly Voter[]): boolean {
   return (
-    2 * subset.length === voters.length && voters.filter((voter) => subset.includes(voter)).length === subset.length
+    2 * subset.length === voters.length &&
+    voters.filter((voter) => subset.includes(voter)).length === subset.length
   );
 }
 

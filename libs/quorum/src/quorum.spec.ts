@@ -79,7 +79,9 @@ describe("quorums", () => {
   });
 
   it("one to seven voters survive the loss of less than half, and no voters have no majority", () => {
-    expect([1, 2, 3, 4, 5, 6, 7].map((voters) => toleratedFailures(voters, voters))).toEqual([0, 0, 1, 1, 2, 2, 3]);
+    expect([1, 2, 3, 4, 5, 6, 7].map((voters) => toleratedFailures(voters, voters))).toEqual([
+      0, 0, 1, 1, 2, 2, 3,
+    ]);
     expect(toleratedFailures(1, 5)).toBe(-2);
     expect(includesMajority(members.slice(0, 4), (member) => member <= 2n)).toBe(false);
     expect(includesMajority(members.slice(0, 4), (member) => member <= 3n)).toBe(true);

@@ -38,8 +38,16 @@ export function voteResult<Id>(
   voteOf: (member: Id) => boolean | undefined,
   claims?: Claims<Id>,
 ): VoteResult {
-  const incoming = voteInSet(configuration.incoming, claimedHalf(configuration.incomingObject, claims), voteOf);
-  const outgoing = voteInSet(configuration.outgoing, claimedHalf(configuration.outgoingObject, claims), voteOf);
+  const incoming = voteInSet(
+    configuration.incoming,
+    claimedHalf(configuration.incomingObject, claims),
+    voteOf,
+  );
+  const outgoing = voteInSet(
+    configuration.outgoing,
+    claimedHalf(configuration.outgoingObject, claims),
+    voteOf,
+  );
   if (incoming === "lost" || outgoing === "lost") return "lost";
   return incoming === "won" && outgoing === "won" ? "won" : "pending";
 }
@@ -62,7 +70,10 @@ export function couldBeQuorum<Id>(configuration: VoterSets<Id>, counts: (member:
 }
 
 /** Whether every quorum of each voter set contains a member that `counts` selects, whichever half may claim the set's witness object. */
-export function intersectsEveryQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
+export function intersectsEveryQuorum<Id>(
+  configuration: VoterSets<Id>,
+  counts: (member: Id) => boolean,
+): boolean {
   const isOther = (member: Id): boolean => !counts(member);
   const intersects = (voters: readonly Id[], witnessKey: string | undefined): boolean =>
     voters.length === 0 || !couldBeQuorumOfSet(voters, witnessKey, isOther);
@@ -81,7 +92,10 @@ function couldBeQuorumOfSet<Id>(
   return voters.length === 0 || count >= neededVoters(voters.length, witnessKey !== undefined);
 }
 
-function claimedHalf<Id>(witnessKey: string | undefined, claims: Claims<Id> | undefined): readonly Id[] | undefined {
+function claimedHalf<Id>(
+  witnessKey: string | undefined,
+  claims: Claims<Id> | undefined,
+): readonly Id[] | undefined {
   return witnessKey === undefined ? undefined : claims?.get(witnessKey);
 }
 

@@ -11,7 +11,10 @@ export interface StandbyFlag {
   readonly isStandby?: boolean | undefined;
 }
 
-type MaybeStandby = StandbyFlag & { readonly standing?: Standing | undefined; readonly site?: string | undefined };
+type MaybeStandby = StandbyFlag & {
+  readonly standing?: Standing | undefined;
+  readonly site?: string | undefined;
+};
 
 /** Whether a member is a standby. It accepts a member from the replicated membership, from a message or from a report. */
 export function isStandby(member: MaybeStandby): boolean {
@@ -24,5 +27,7 @@ export function standbySitesOf<Member extends MaybeStandby>(
   isVoter: (member: Member) => boolean,
 ): string[] {
   const sites = new Set(members.filter(isStandby).flatMap(({ site }) => site ?? []));
-  return [...sites].filter((site) => !members.some((member) => member.site === site && isVoter(member))).sort();
+  return [...sites]
+    .filter((site) => !members.some((member) => member.site === site && isVoter(member)))
+    .sort();
 }

@@ -4,7 +4,9 @@ import { Applier } from "./applier";
 
 /** Each hand-over has one entry, and two of them may be outstanding. */
 function applier(): Applier {
-  return new Applier({ applyBytesMax: 100 }, logIndex(0), { log: createRaftLog(sizedEntries(9, 100), { commit: 9 }) });
+  return new Applier({ applyBytesMax: 100 }, logIndex(0), {
+    log: createRaftLog(sizedEntries(9, 100), { commit: 9 }),
+  });
 }
 
 /** Returns the first index of the next hand-over. */

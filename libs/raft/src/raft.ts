@@ -219,7 +219,8 @@ export class Raft {
       if (lastIncarnation > 0) this.#role.restarted(from);
     }
 
-    if (message.kind === "pre-vote" || message.kind === "pre-vote-response") this.#learnCommitted(message.committed);
+    if (message.kind === "pre-vote" || message.kind === "pre-vote-response")
+      this.#learnCommitted(message.committed);
     // The term in a pre-vote and in its grant is a future term that no member has entered.
     if (message.kind === "pre-vote") return respondToPreVote(this.#member, this.#role, from, message);
     if (message.kind === "pre-vote-response" && message.granted) {

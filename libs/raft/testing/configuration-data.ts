@@ -25,7 +25,11 @@ export function configurationAfter(configuration: Configuration, entries: readon
   for (const { type, data } of entries) {
     if (type !== "configuration") continue;
     const [, witnessKey] = decodeUtf8(data).split(" @");
-    const change = changeConfiguration(result, data.length === 0 ? leaveJointChange(result) : parseChange(data), witnessKey);
+    const change = changeConfiguration(
+      result,
+      data.length === 0 ? leaveJointChange(result) : parseChange(data),
+      witnessKey,
+    );
     if (change.ok) result = change.configuration;
   }
   return result;

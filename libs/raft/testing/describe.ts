@@ -19,7 +19,9 @@ export function describeEntries(entries: readonly Entry[]): string {
   const texts = entries.map((entry) => {
     if (entry.type === "empty") return describeId(entry);
     const text =
-      entry.type === "command" ? shorten(decodeUtf8(entry.data)) : `(${describeChange(parseChange(entry.data))})`;
+      entry.type === "command"
+        ? shorten(decodeUtf8(entry.data))
+        : `(${describeChange(parseChange(entry.data))})`;
     return `${describeId(entry)}:${text}`;
   });
   if (texts.length > 6) texts.splice(2, texts.length - 4, "..");

@@ -66,7 +66,10 @@ export class InteractionEnvironment {
       }
       case "timeout-now": {
         const [from, to] = command.positional;
-        const message = { kind: "timeout-now", term: this.#numberOption(command, "term", 0) as Term } as const;
+        const message = {
+          kind: "timeout-now",
+          term: this.#numberOption(command, "term", 0) as Term,
+        } as const;
         return this.#deliver({ from: this.#id(from), to: this.#id(to), incarnation: 1, message });
       }
       case "configuration":
@@ -239,7 +242,8 @@ export class InteractionEnvironment {
 
   /** Delivers all messages and completes all writes among the named members (or all members) until nothing is left. */
   #stabilize(command: TranscriptCommand): void {
-    const members = command.positional.length === 0 ? [...this.#members.values()] : this.#namedMembers(command);
+    const members =
+      command.positional.length === 0 ? [...this.#members.values()] : this.#namedMembers(command);
     const ids = new Set(members.filter((member) => member.running).map((member) => member.id));
     let busy = true;
     while (busy) {

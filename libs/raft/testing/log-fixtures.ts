@@ -46,7 +46,10 @@ export function append(
 }
 
 /** Returns a log with these entries, of which memory has only those after `cachedAfter`. */
-export function createRaftLog(entries: readonly Entry[], { commit = 0, cachedAfter = 0, ...overrides } = {}): RaftLog {
+export function createRaftLog(
+  entries: readonly Entry[],
+  { commit = 0, cachedAfter = 0, ...overrides } = {},
+): RaftLog {
   const hardState = { term: 9 as Term, vote: undefined, commit: commit as LogIndex };
   const start: RaftStart = {
     hardState,

@@ -155,7 +155,12 @@ export class LoneMember {
 
   preVote(from: number, granted: boolean): void {
     const { term: currentTerm } = this.status;
-    this.receive(from, { kind: "pre-vote-response", term: term(currentTerm + 1), granted, committed: undefined });
+    this.receive(from, {
+      kind: "pre-vote-response",
+      term: term(currentTerm + 1),
+      granted,
+      committed: undefined,
+    });
   }
 
   acknowledge(from: number, match: number, round = 0): void {

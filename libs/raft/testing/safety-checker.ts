@@ -127,7 +127,10 @@ export class SafetyChecker {
       if (effect.kind === "persist") {
         const ledThroughout = status.role === "leader" && ledTerm === status.term;
         if (effect.truncateFrom !== undefined && ledThroughout) {
-          this.recordViolation("leader append-only", `${nameOf(member.id)} truncates from ${effect.truncateFrom}`);
+          this.recordViolation(
+            "leader append-only",
+            `${nameOf(member.id)} truncates from ${effect.truncateFrom}`,
+          );
         }
         if (effect.restart !== undefined && !effect.restart.keepsEntries)
           this.#logs.set(member.id, this.#committedUpTo(effect.restart.snapshot.index));
@@ -177,7 +180,11 @@ export class SafetyChecker {
       );
   }
 
-  #checkElection(member: MemberId, { term, configuration }: RaftStatus, members: readonly SimulatedMember[]): void {
+  #checkElection(
+    member: MemberId,
+    { term, configuration }: RaftStatus,
+    members: readonly SimulatedMember[],
+  ): void {
     const hasVotedFor = ({ disk: { hardState } }: SimulatedMember): boolean =>
       hardState.term > term || (hardState.term === term && hardState.vote === member);
     const voters = members.filter(hasVotedFor).map(({ id }) => id);
@@ -200,7 +207,10 @@ export class SafetyChecker {
     const log = this.logOf(member);
     this.#committed.forEach((committed, position) => {
       if (committed.term < term && log[position]?.chain !== committed.entry.chain) {
-        this.recordViolation("leader completeness", `${nameOf(member)} leads term ${term} without entry ${position + 1}`);
+        this.recordViolation(
+          "leader completeness",
+          `${nameOf(member)} leads term ${term} without entry ${position + 1}`,
+        );
       }
     });
   }
@@ -226,7 +236,8 @@ export class SafetyChecker {
         this.recordViolation("log matching", `${id} at ${nameOf(member)}`);
       this.#chains.set(id, entry.chain);
       const data = Buffer.from(entry.data).toString();
-      if (this.#refused.has(data)) this.recordViolation("refused is in no log", `${data} at ${nameOf(member)}`);
+      if (this.#refused.has(data))
+        this.recordViolation("refused is in no log", `${data} at ${nameOf(member)}`);
     }
   }
 
@@ -241,7 +252,10 @@ export class SafetyChecker {
     this.#committed.push({ entry, term });
     const holders = members.filter(({ disk }) => disk.hasEntry(index, entry.chain)).map(({ id }) => id);
     if (!isQuorum(configuration, holders, this.claims))
-      this.recordViolation("committed is durable on a quorum", `${index}@${entry.term} is on ${holders.length} disks`);
+      this.recordViolation(
+        "committed is durable on a quorum",
+        `${index}@${entry.term} is on ${holders.length} disks`,
+      );
   }
 
   /** A member that isn't the leader may only commit entries that a leader has committed, and must hold them. */
@@ -257,20 +271,29 @@ export class SafetyChecker {
    */
   #checkConfigurationChange(member: MemberId, { term, applied }: RaftStatus): void {
     if (!this.#committed.some(({ entry }) => entry.term === term)) {
-      this.recordViolation("one change at a time", `${nameOf(member)} changes before a commit in term ${term}`);
+      this.recordViolation(
+        "one change at a time",
+        `${nameOf(member)} changes before a commit in term ${term}`,
+      );
     }
     const pending = this.logOf(member).filter(
       ({ type, index }) => type === "configuration" && index > applied,
     );
     if (pending.length > 1) {
-      this.recordViolation("one change at a time", `${nameOf(member)} has ${pending.length} at once in term ${term}`);
+      this.recordViolation(
+        "one change at a time",
+        `${nameOf(member)} has ${pending.length} at once in term ${term}`,
+      );
     }
   }
 
   #checkApply(member: MemberId, entry: Entry): void {
     const expected = this.#applied.get(member)! + 1;
     if (entry.index !== expected) {
-      this.recordViolation("state machine safety", `${nameOf(member)} applies ${entry.index}, not ${expected}`);
+      this.recordViolation(
+        "state machine safety",
+        `${nameOf(member)} applies ${entry.index}, not ${expected}`,
+      );
     }
     this.#applied.set(member, entry.index);
     const chain = (this.#appliedChains[entry.index] ??= entry.chain);
@@ -296,7 +319,10 @@ export class SafetyChecker {
    */
   #checkChangesSettled({ id, disk, raft }: SimulatedMember, upTo: LogIndex, action: string): void {
     if (upTo <= disk.durableCommit) return;
-    for (const { index, type } of this.logOf(id).slice(Math.max(disk.durableCommit, raft.status().compacted), upTo))
+    for (const { index, type } of this.logOf(id).slice(
+      Math.max(disk.durableCommit, raft.status().compacted),
+      upTo,
+    ))
       if (type === "configuration")
         this.recordViolation(
           "changes are settled",

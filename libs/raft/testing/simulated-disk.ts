@@ -86,7 +86,9 @@ export class SimulatedDisk {
    */
   hasEntry(index: LogIndex, chain: number): boolean {
     const isLost = this.#lost.some((entry) => entry.index === index && entry.chain === chain);
-    return isLost || index <= this.#compacted.index || this.#entries[this.#positionOf(index)]?.chain === chain;
+    return (
+      isLost || index <= this.#compacted.index || this.#entries[this.#positionOf(index)]?.chain === chain
+    );
   }
 
   /** True if the log has lost entries that it must get back before the member works normally. */
@@ -236,7 +238,8 @@ export class SimulatedDisk {
       const last = this.#last;
       const next = { term: last.term + 1, index: 0 } as EntryId;
       const until = isAtLeastAsUpToDate(last, { term, index }) ? next : { term, index };
-      if (this.#repairUntil === undefined || isAtLeastAsUpToDate(until, this.#repairUntil)) this.#repairUntil = until;
+      if (this.#repairUntil === undefined || isAtLeastAsUpToDate(until, this.#repairUntil))
+        this.#repairUntil = until;
     }
   }
 

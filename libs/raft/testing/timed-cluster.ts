@@ -29,7 +29,8 @@ export class TimedCluster {
   headStartTicks: number | undefined;
   isPartitioned: (from: number, to: number) => boolean = () => false;
   #now = 0;
-  readonly #scheduled: { readonly dueAt: number; readonly to: number; readonly input: () => RaftInput }[] = [];
+  readonly #scheduled: { readonly dueAt: number; readonly to: number; readonly input: () => RaftInput }[] =
+    [];
 
   constructor(voters: number, seed = 1) {
     const ids = Array.from({ length: voters + 1 }, (_, index) => toMemberId(index + 1));

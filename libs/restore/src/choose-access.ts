@@ -56,7 +56,10 @@ export async function chooseAccess(
       if (isLost && !plan.point.chain.includes(side.chain.at(-1)!)) return undefined;
       throw error;
     });
-  const accessBySide = { earlier: sides.earlier && (await read(sides.earlier)), later: await read(sides.later) };
+  const accessBySide = {
+    earlier: sides.earlier && (await read(sides.earlier)),
+    later: await read(sides.later),
+  };
   // A cluster that has no users has never had any, because each change of them is counted.
   if (isDeepStrictEqual(accessBySide.earlier ?? NO_AUTH_OR_QUOTAS, accessBySide.later)) return undefined;
   const chosen = usersFrom && accessBySide[usersFrom];

@@ -52,15 +52,20 @@ describe("a trial restore", () => {
 
   it("returns the hash of the source and leaves no files", async () => {
     const expected = { hash, revision, compactRevision };
-    expect(await hashInScratchDirectory({ scratchDirectory, backups: backups(increment), revision, expected })).toBe(
-      hash,
-    );
+    expect(
+      await hashInScratchDirectory({ scratchDirectory, backups: backups(increment), revision, expected }),
+    ).toBe(hash);
     expect(readdirSync(scratchDirectory)).toEqual([]);
   });
 
   it("fails if the restored data differs", async () => {
     const expected = { hash: hash + 1, revision, compactRevision };
-    const restoring = hashInScratchDirectory({ scratchDirectory, backups: backups(increment), revision, expected });
+    const restoring = hashInScratchDirectory({
+      scratchDirectory,
+      backups: backups(increment),
+      revision,
+      expected,
+    });
     await expect(restoring).rejects.toBeInstanceOf(HashMismatchError);
     expect(readdirSync(scratchDirectory)).toEqual([]);
   });
@@ -76,20 +81,28 @@ describe("a trial restore", () => {
     const turns = jest.spyOn(timers, "setImmediate");
     // With a wrong hash, no later step follows that could yield too.
     const request = { revision: position.revision, expected: { ...position, hash: 0 } };
-    const restoring = hashInScratchDirectory({ scratchDirectory, backups: [{ kind: "full", chunks }], ...request });
+    const restoring = hashInScratchDirectory({
+      scratchDirectory,
+      backups: [{ kind: "full", chunks }],
+      ...request,
+    });
     await expect(restoring).rejects.toBeInstanceOf(HashMismatchError);
     expect(turns.mock.calls.length).toBeGreaterThanOrEqual(6);
   });
 
   it("fails if changes are missing, at the beginning or at the end", async () => {
     const late = encodeSnapshotRows(incrementRows(source.view, missed));
-    await expect(hashInScratchDirectory({ scratchDirectory, backups: backups(late), revision })).rejects.toMatchObject({
+    await expect(
+      hashInScratchDirectory({ scratchDirectory, backups: backups(late), revision }),
+    ).rejects.toMatchObject({
       code: "replay-mismatch",
     });
     const cut = encodeSnapshotRows(
       incrementRows(source.view, since).filter(({ column }) => column !== "event"),
     );
-    await expect(hashInScratchDirectory({ scratchDirectory, backups: backups(cut), revision })).rejects.toMatchObject({
+    await expect(
+      hashInScratchDirectory({ scratchDirectory, backups: backups(cut), revision }),
+    ).rejects.toMatchObject({
       code: "restore",
     });
   });

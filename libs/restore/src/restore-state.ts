@@ -98,7 +98,10 @@ export async function restoreState(
   const isComparable = expected?.revision === revision;
   const hash = await computeHashKv(restorer, isComparable ? expected.compactRevision : undefined);
   if (isComparable && hash !== expected.hash) throw new HashMismatchError(hash, expected);
-  const finishing = restorer.finish(bootstrap, request.sharesThread === true ? undefined : COMPACTION_WORK_PER_STEP);
+  const finishing = restorer.finish(
+    bootstrap,
+    request.sharesThread === true ? undefined : COMPACTION_WORK_PER_STEP,
+  );
   return { position: await runYielding(finishing), hash };
 }
 

@@ -35,7 +35,9 @@ export class ScratchHistory implements AsyncDisposable {
   /** @throws As `restoreState`. */
   static async open(request: Omit<ScratchHashRequest, "expected">): Promise<ScratchHistory> {
     await using resources = new AsyncDisposableStack();
-    const scratch = resources.use(await mkdtempDisposable(join(request.scratchDirectory, "quorate-scratch-")));
+    const scratch = resources.use(
+      await mkdtempDisposable(join(request.scratchDirectory, "quorate-scratch-")),
+    );
     const { store } = resources.use(await openState(scratch.path));
     const restorer = new StateRestorer({ target: request.revision }, { store });
     await readBackups(restorer, request);
@@ -56,7 +58,10 @@ export class ScratchHistory implements AsyncDisposable {
     let scanned = { events: 0, bytes: 0 };
     const batch = (): EventBatch => {
       const previous = previousKeyValues(this.view, matching, after as Revision);
-      return { reachedRevision: reached, events: matching.map((event, index) => ({ event, previous: previous[index] })) };
+      return {
+        reachedRevision: reached,
+        events: matching.map((event, index) => ({ event, previous: previous[index] })),
+      };
     };
     for (const event of readEvents(this.view, (after + 1) as Revision)) {
       reached = event.main;

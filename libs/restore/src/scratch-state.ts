@@ -21,7 +21,10 @@ export interface ScratchHashRequest extends Pick<
  * @returns HashKV at `revision`, with the compact revision of `expected` if that has the same revision.
  * @throws As {@link restoreState}.
  */
-export async function hashInScratchDirectory({ scratchDirectory, ...request }: ScratchHashRequest): Promise<number> {
+export async function hashInScratchDirectory({
+  scratchDirectory,
+  ...request
+}: ScratchHashRequest): Promise<number> {
   await using scratch = await mkdtempDisposable(join(scratchDirectory, "quorate-scratch-"));
   const directory = scratch.path;
   const { hash } = await restoreState({ ...request, directory, sharesThread: true });

@@ -60,7 +60,8 @@ export function reportPresence(
   const heartbeat = (): void => {
     if (transport.status !== "connected") return;
     sendPresence(lastSeenAt.keys());
-    for (const [member, seenAt] of lastSeenAt) if (clock.now() - seenAt > FORGET_AFTER_MS) lastSeenAt.delete(member);
+    for (const [member, seenAt] of lastSeenAt)
+      if (clock.now() - seenAt > FORGET_AFTER_MS) lastSeenAt.delete(member);
     if (lastSeenAt.size > 0 && clock.now() - lastDiscoveryAt < DISCOVERY_INTERVAL_MS) return;
     lastDiscoveryAt = clock.now();
     transport.publish(subjects.leader, EMPTY_BYTES);

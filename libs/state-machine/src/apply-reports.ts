@@ -63,7 +63,8 @@ export class ApplyReports {
 
   #decide(): void {
     if (this.#reports.size === 0) return;
-    for (const { failing } of this.#reports.values()) for (const position of failing) this.#voided.add(position);
+    for (const { failing } of this.#reports.values())
+      for (const position of failing) this.#voided.add(position);
     this.#reports.clear();
     this.#rounds += 1;
   }

@@ -99,13 +99,15 @@ function authorizeDelete(
   request: DeleteRangeRequest,
 ): AuthError | undefined {
   return (
-    access.checkWrite(caller, request) ??
-    (request.prevKv ? access.checkRead(caller, request) : undefined)
+    access.checkWrite(caller, request) ?? (request.prevKv ? access.checkRead(caller, request) : undefined)
   );
 }
 
 /** Checks both branches of a transaction, because which one runs would reveal something about the compared keys. */
-function authorizeTxn(context: CallerAccess, { compare, success, failure }: TxnRequest): AuthError | undefined {
+function authorizeTxn(
+  context: CallerAccess,
+  { compare, success, failure }: TxnRequest,
+): AuthError | undefined {
   return (
     firstError(compare, (compared) => context.access.checkRead(context.caller, compared)) ??
     firstError([...success, ...failure], (operation) => authorizeOperation(context, operation)) ??

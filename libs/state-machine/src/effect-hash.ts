@@ -45,7 +45,8 @@ export function chainEffects(before: number, effects: EntryEffects): number {
   writeUint64(frame, 0, effects.index);
   writeUint64(frame, 8, effects.revision);
   writeUint64(frame, 16, effects.compactRevision + 1);
-  for (let index = 0; index < outcomes.length; index += 1) frame[HEADER_BYTES + index] = outcomeCode(outcomes[index]!);
+  for (let index = 0; index < outcomes.length; index += 1)
+    frame[HEADER_BYTES + index] = outcomeCode(outcomes[index]!);
   let hash = crc32(frame, before);
   hash = chainChecksum(effects.writtenEvents, hash);
   hash = chainBytes(effects.events, hash);

@@ -22,7 +22,8 @@ export function revisionAfterFailover(revision: number, timeMs: number): Revisio
   const lowestSafeRevision = revision + JUMP_MIN;
   const microseconds = Math.floor((timeMs - BEGINNING_OF_2026_MS) * 1000);
   // A revision that was derived from the clock falls behind the clock from then on, and so do the lost revisions after it. So it needs no minimum jump. Adding one would put the result ahead of the clock, and thus ahead of the next jump from older data.
-  const isClockHighEnough = revision >= CLOCK_REVISION_MIN ? microseconds > revision : microseconds >= lowestSafeRevision;
+  const isClockHighEnough =
+    revision >= CLOCK_REVISION_MIN ? microseconds > revision : microseconds >= lowestSafeRevision;
   if (isClockHighEnough && microseconds <= RESTORED_REVISION_MAX / 2) return microseconds as Revision;
   // The clock is wrong. The time is still used as an offset within the next billion revisions, to keep two jumps apart.
   const offset = (((microseconds - lowestSafeRevision) % JUMP_MIN) + JUMP_MIN) % JUMP_MIN;

@@ -93,7 +93,8 @@ export class JobOffers {
     const previousRound = this.#rounds.get(worker);
     if (previousRound !== undefined) previousRound.isOver = true;
     // The worker has not claimed all jobs of its last round, for example because its request was retried. They lie before the cursor, so the cursor is reset.
-    if (previousRound?.lastKey !== undefined && isReady(previousRound.lastKey, read, store)) this.#cursors.delete(queue);
+    if (previousRound?.lastKey !== undefined && isReady(previousRound.lastKey, read, store))
+      this.#cursors.delete(queue);
     const response = { revision: store.position.revision, kvs: [], more: false, count: 0 };
     if (jobRequest.isLeaving) return { ok: true, kind: "range", response };
 
@@ -101,12 +102,18 @@ export class JobOffers {
       this.#search({ ...read, request: { ...request, key: from } }, jobRequest, store, budget);
     const cursor = jobRequest.fromFront ? undefined : this.#cursors.get(queue);
     let lastRescanAt = cursor?.lastRescanAt ?? -Infinity;
-    let result = now < lastRescanAt + RESCAN_INTERVAL_MS ? search(binaryStringToBytes(cursor!.key)) : undefined;
+    let result =
+      now < lastRescanAt + RESCAN_INTERVAL_MS ? search(binaryStringToBytes(cursor!.key)) : undefined;
     if (result === undefined || (result.jobs.length < request.limit && !isSpent(budget))) {
       result = search(request.key);
       lastRescanAt = now;
     }
-    this.#cursors.set(queue, { key: binaryString(result.stoppedAt), lastRescanAt }, now, result.stoppedAt.length);
+    this.#cursors.set(
+      queue,
+      { key: binaryString(result.stoppedAt), lastRescanAt },
+      now,
+      result.stoppedAt.length,
+    );
     this.#beginRound(worker, result.jobs, now);
     return {
       ok: true,
@@ -180,7 +187,9 @@ function isPlainPage(request: RangeRequest): boolean {
     !isSingleKey(request) &&
     request.sortOrder === "none" &&
     request.sortTarget === "key" &&
-    [revision, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision].every((value) => value === 0)
+    [revision, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision].every(
+      (value) => value === 0,
+    )
   );
 }
 

@@ -156,7 +156,11 @@ describe("a deletion of thousands of keys", () => {
 function digestOf(value: unknown): string {
   const text = JSON.stringify(value, function (this: Record<string, unknown>, name, part: unknown) {
     const raw = this[name];
-    return ArrayBuffer.isView(raw) ? bytesToHex(raw as Uint8Array) : typeof part === "bigint" ? `${part}` : part;
+    return ArrayBuffer.isView(raw)
+      ? bytesToHex(raw as Uint8Array)
+      : typeof part === "bigint"
+        ? `${part}`
+        : part;
   });
   return createHash("sha256").update(text).digest("hex");
 }

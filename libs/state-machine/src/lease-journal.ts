@@ -40,7 +40,9 @@ export class LeaseJournal {
   /** Returns the rows of {@link CHANGED_LEASES} for the entries after `index`; `undefined` if some of their changes are forgotten. */
   rowsAfter(index: number, view: StateView): ChangedLeases | undefined {
     if (index < this.completeAfter) return undefined;
-    const laterChanges = this.#changes.slice(this.#changes.findLastIndex((change) => change.index <= index) + 1);
+    const laterChanges = this.#changes.slice(
+      this.#changes.findLastIndex((change) => change.index <= index) + 1,
+    );
     const keys = [...new Set(laterChanges.map(({ id }) => id))].map(recordKey);
     // A copy, because a store may reuse the memory of its response.
     const values = keys.map((key) => Uint8Array.from(view.get("lease", key) ?? EMPTY_BYTES));

@@ -63,7 +63,10 @@ function completed(state: StateFixture, op: ResponseOp): unknown {
     };
   const { unread, ...response } = op.response;
   if (unread === undefined) return op;
-  const ranges = new UnreadRangeReader(() => state.machine.current, { chunkBytes: 100, sortedBytes: () => 1200 });
+  const ranges = new UnreadRangeReader(() => state.machine.current, {
+    chunkBytes: 100,
+    sortedBytes: () => 1200,
+  });
   const kvs = [...ranges.read(unread)].flat();
   const measuring = ranges.measure(unread);
   const sizes: number[] = [];

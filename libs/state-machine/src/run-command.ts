@@ -136,7 +136,10 @@ function runQuota({ session, quotas, auth }: CommandStore, command: QuotaCommand
   return { ok: true, response: { kind: "quota", response: { revision: session.revision, quota } } };
 }
 
-function runPut({ session, leases, quotas, responseBudget }: CommandStore, request: PutRequest): CommandOutcome {
+function runPut(
+  { session, leases, quotas, responseBudget }: CommandStore,
+  request: PutRequest,
+): CommandOutcome {
   const error =
     checkPut(session.view, request, leases) ??
     (session.sizeListener && checkPutQuota(quotas.prefixes, session, request));

@@ -181,7 +181,11 @@ describe("StateMachine", () => {
         earlyWrites,
         fc.constantFrom(0, 1500, 4000, 1 << 20),
         (list, eventRowBytesMax, earlyWritesAfter, cacheBytesMax) => {
-          const real = new StateFixture({ eventRowBytesMax, bulkDeleteAfterKeys: earlyWritesAfter, cacheBytesMax });
+          const real = new StateFixture({
+            eventRowBytesMax,
+            bulkDeleteAfterKeys: earlyWritesAfter,
+            cacheBytesMax,
+          });
           const setup = { model: new NaiveState(), real };
           fc.modelRun(() => setup, list);
           checkEveryRevision(setup.model, setup.real);
@@ -207,7 +211,10 @@ describe("StateMachine", () => {
             term: 1,
             commands: list,
           }));
-          const [whole, parts] = [new StateFixture(), new StateFixture({ bulkDeleteAfterKeys: earlyWritesAfter })];
+          const [whole, parts] = [
+            new StateFixture(),
+            new StateFixture({ bulkDeleteAfterKeys: earlyWritesAfter }),
+          ];
           if (format > 1) for (const state of [whole, parts]) state.upgrade(format, INLINE_BYTES);
           const options = { costMax: { rows, bytes: 1000 }, awaitedIndexes: new Set<number>() };
           const hashes: number[] = [];

@@ -451,7 +451,12 @@ export class StateMachine {
     const error = checkHash(revision, position);
     if (error !== undefined) return { ok: false, error };
     const upTo = revision === 0 ? position.revision : revision;
-    return { ok: true, at: position, upTo, run: new KeyValueHash(this.#view, upTo, position.compactRevision) };
+    return {
+      ok: true,
+      at: position,
+      upTo,
+      run: new KeyValueHash(this.#view, upTo, position.compactRevision),
+    };
   }
 
   /**
@@ -552,7 +557,9 @@ export class StateMachine {
     if (error !== undefined) return { ok: false, error };
     const currentRevision = this.#position.revision;
     const read = this.isUnfinished ? sliceBeforeSteps : rangeSlice;
-    const slice = this.#cachedView.readZeroCopy(() => read(this.#countedView, request, currentRevision, budget));
+    const slice = this.#cachedView.readZeroCopy(() =>
+      read(this.#countedView, request, currentRevision, budget),
+    );
     if (slice === undefined) {
       const run = new SortedRange(request, { view: this.#countedView, revisions: () => this.#position });
       return { ok: true, kind: "sorted-range", run };
@@ -591,7 +598,11 @@ export class StateMachine {
 }
 
 /** A batch ends when half of a limit of memory is used, so that the next entry usually needs no steps and leaves nothing unread. */
-function isBatchFull(session: WriteSession, responseBudget: ResponseBudget, { costMax, steps }: ApplyOptions): boolean {
+function isBatchFull(
+  session: WriteSession,
+  responseBudget: ResponseBudget,
+  { costMax, steps }: ApplyOptions,
+): boolean {
   const { rows, bytes } = session.cost;
   if (costMax !== undefined && (rows >= costMax.rows || bytes >= costMax.bytes)) return true;
   if (steps !== undefined && (session.hasSteps || session.unwrittenBytes > steps.bytesMax / 2)) return true;

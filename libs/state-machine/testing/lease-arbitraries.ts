@@ -22,7 +22,10 @@ export const leaseCommands: fc.Arbitrary<Command> = fc.oneof(
       .constant(0n as LeaseId)
       .map((none): Command => ({ kind: "lease-grant", request: { id: none, ttlSeconds: 5 } })),
   },
-  { weight: 2, arbitrary: id.map((leaseId): Command => ({ kind: "lease-revoke", request: { id: leaseId } })) },
+  {
+    weight: 2,
+    arbitrary: id.map((leaseId): Command => ({ kind: "lease-revoke", request: { id: leaseId } })),
+  },
   {
     weight: 3,
     arbitrary: fc

@@ -24,7 +24,8 @@ export class AcknowledgedIndex {
     if (voters.incoming.length === 0) return undefined;
     const hasResponded = (member: bigint): boolean => intact.some(({ memberId }) => memberId === member);
     const leader = intact.find(
-      ({ memberId, leader: knownLeader, term }) => knownLeader === memberId && statuses.every((other) => other.term <= term),
+      ({ memberId, leader: knownLeader, term }) =>
+        knownLeader === memberId && statuses.every((other) => other.term <= term),
     );
     // The other half can't serve while this one has the witness's claim.
     const servesAlone = leader?.witness === "claimed" && couldBeQuorum(voters, hasResponded);

@@ -131,7 +131,8 @@ export class ChunkFetcher {
 
   #check(part: InFlightPart): void {
     const now = this.dependencies.clock.now();
-    if (now - this.#progressAt >= (this.#firstResponseTimeoutMs ?? this.options.giveUpMs)) return this.giveUp();
+    if (now - this.#progressAt >= (this.#firstResponseTimeoutMs ?? this.options.giveUpMs))
+      return this.giveUp();
     const isOverdue = now - part.requestedAt >= RETRY_ROUND_TRIPS * this.#roundTripMs;
     // While nothing arrives, the requests may only be stuck. Repeating all of them would flood the link when it works again.
     const [oldest] = this.#inFlightParts;
@@ -141,7 +142,11 @@ export class ChunkFetcher {
     this.#request(part);
   }
 
-  #onResponse(part: InFlightPart, response: RequestResult & { readonly kind: "answer" }, tookMs: number): void {
+  #onResponse(
+    part: InFlightPart,
+    response: RequestResult & { readonly kind: "answer" },
+    tookMs: number,
+  ): void {
     const { payload, headers } = response;
     this.#close(part);
     this.#hasResponded = true;

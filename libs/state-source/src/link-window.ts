@@ -48,6 +48,9 @@ export class LinkWindow {
   }
 
   #resize(bytes: number): void {
-    this.#bytes = Math.min(Math.max(bytes, PARTS_PER_WINDOW * PART_BYTES_MIN), PARTS_PER_WINDOW * PART_BYTES_MAX);
+    this.#bytes = Math.min(
+      Math.max(bytes, PARTS_PER_WINDOW * PART_BYTES_MIN),
+      PARTS_PER_WINDOW * PART_BYTES_MAX,
+    );
   }
 }

@@ -107,7 +107,8 @@ export class StateChunks implements Disposable {
     for (let sequence = 0; ; sequence += 1) {
       const chunk = await requested.shift()!;
       if (typeof chunk === "string") throw new StateLostError(this.options.member, chunk);
-      while (requested.length < windowChunks) requested.push(this.#fetchChunk(sequence + requested.length + 1));
+      while (requested.length < windowChunks)
+        requested.push(this.#fetchChunk(sequence + requested.length + 1));
       chain = chainChunk(chain, chunk.rows);
       if (!equalBytes(chain, chunk.chain))
         throw new StateLostError(this.options.member, "corrupted on its way");

@@ -99,7 +99,13 @@ export class StateSource {
     let isBusy = false;
     for (const member of readableMembers(members, appliedIndex)) {
       const transfer = this.dependencies.randomTransferId();
-      const options = { ...TRANSFER_OPTIONS, bytesPerSecondMax, member: member.memberId, transfer, ...filter };
+      const options = {
+        ...TRANSFER_OPTIONS,
+        bytesPerSecondMax,
+        member: member.memberId,
+        transfer,
+        ...filter,
+      };
       const chunks = new StateChunks(options, this.dependencies);
       const response = await chunks.open();
       if (response === "open") return { member, chunks, [Symbol.dispose]: () => chunks[Symbol.dispose]() };
@@ -139,7 +145,11 @@ export class StateSource {
       if (notice !== undefined) lineagesByMember.set(notice.sender, notice.lineage);
     });
     try {
-      for (let attempts = 0; attempts < DISCOVERY_ATTEMPTS_MAX && lineagesByMember.size === 0; attempts += 1) {
+      for (
+        let attempts = 0;
+        attempts < DISCOVERY_ATTEMPTS_MAX && lineagesByMember.size === 0;
+        attempts += 1
+      ) {
         transport.publish(subjects.leader, EMPTY_BYTES);
         await pause(DISCOVERY_WAIT_MS, clock);
       }
@@ -159,13 +169,18 @@ export class StateSource {
     const { transport, subjects } = this.dependencies;
     const question = encodeNodeQuery({ kind: "backups", query });
     return new Promise((resolve) => {
-      transport.request(subjects.node(member, "status"), question, { timeoutMs: STATUS_TIMEOUT_MS }, (result) => {
-        resolve(
-          result.kind === "answer"
-            ? tryDecode(decodeStatusWithBackups, Uint8Array.from(result.payload))
-            : undefined,
-        );
-      });
+      transport.request(
+        subjects.node(member, "status"),
+        question,
+        { timeoutMs: STATUS_TIMEOUT_MS },
+        (result) => {
+          resolve(
+            result.kind === "answer"
+              ? tryDecode(decodeStatusWithBackups, Uint8Array.from(result.payload))
+              : undefined,
+          );
+        },
+      );
     });
   }
 }
@@ -177,9 +192,7 @@ export function readableMembers(members: readonly NodeStatus[], wantedIndex = 0)
     const ranks: ByRole<number> = { voter: leader === memberId ? 1 : 0, learner: 2 };
     return ranks[memberList.find(({ id }) => id === memberId)?.role ?? "voter"];
   };
-  return members
-    .filter(isHealthy)
-    .toSorted((a, b) => rank(a) - rank(b) || b.appliedIndex - a.appliedIndex);
+  return members.filter(isHealthy).toSorted((a, b) => rank(a) - rank(b) || b.appliedIndex - a.appliedIndex);
 }
 
 function isHealthy({ memberId, repairing, alarms }: NodeStatus): boolean {

@@ -14,7 +14,10 @@ export { compiledEngine };
 
 const ENGINE_FILE_KEY = "quorate.engine-file";
 /** The root of the checkout or of the package `quorate`, or the directory of the programs in an image. */
-const PROGRAM_DIRECTORY = __dirname.replace(/(?:\/(?:libs|services)\/[^/]+\/(?:src|dist))?(?:\/threads)?$/, "");
+const PROGRAM_DIRECTORY = __dirname.replace(
+  /(?:\/(?:libs|services)\/[^/]+\/(?:src|dist))?(?:\/threads)?$/,
+  "",
+);
 
 /**
  * Returns the module with RocksDB's binding for this processor. Threads that start later inherit the choice.

@@ -92,7 +92,9 @@ const SEQUENCE_BYTES = 8;
  *
  * @returns `undefined` if the file is corrupt.
  */
-export function readSequenceRange(log: Buffer): { readonly first: number; readonly next: number } | undefined {
+export function readSequenceRange(
+  log: Buffer,
+): { readonly first: number; readonly next: number } | undefined {
   // An open that finds a corrupt log writes an empty batch, whose sequence number may go back.
   const batches = parseRecords(log)?.filter((batch) => batch.readUInt32LE(SEQUENCE_BYTES) > 0);
   if (batches === undefined) return undefined;

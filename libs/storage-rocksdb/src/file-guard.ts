@@ -92,7 +92,8 @@ export class FileGuard {
     retryUntil(deadline, () => replaceFile(markerPath, `${problem}\n`));
     // Only a flush that begins in an intact log is sure to save all rows. The other program may also destroy another log meanwhile.
     for (let flushFrom = 0; this.#wals.needsFlush; retryUntil(deadline, () => this.#wals.check())) {
-      if (performance.now() > deadline) throw new Error(`${problem}, and its data could not be saved in time`);
+      if (performance.now() > deadline)
+        throw new Error(`${problem}, and its data could not be saved in time`);
       if (flushFrom === this.#wals.firstIntactWal && flushFrom !== Infinity) pause();
       else {
         flushFrom = this.#wals.firstIntactWal;

@@ -194,7 +194,13 @@ export class NativeDatabase {
   ): KeyValueIterator {
     const handle = this.#column(column).column;
     if (to !== undefined && compareBytes(from, to) >= 0) return new EmptyIterator(() => this.#assertOpen());
-    const { reverse = false, keysOnly = false, seeksBack = false, usesLoad = false, expect: expectedRows } = options;
+    const {
+      reverse = false,
+      keysOnly = false,
+      seeksBack = false,
+      usesLoad = false,
+      expect: expectedRows,
+    } = options;
     try {
       const iterator = engine().iterator_init(this.#database, {
         column: handle,
@@ -210,11 +216,15 @@ export class NativeDatabase {
         asyncIO: !usesLoad && expectedRows !== Infinity,
         ...(expectedRows === Infinity && { readaheadSize: READ_AHEAD_BYTES[seeksBack ? "seeks" : "scan"] }),
       });
-      const opened = new NativeIterator({ from, to, reverse, expect: expectedRows, seeksBack, usesLoad }, iterator, {
-        directory: this.directory,
-        assertOpen: () => this.#assertOpen(),
-        onClosed: (closed) => this.#iterators.delete(closed),
-      });
+      const opened = new NativeIterator(
+        { from, to, reverse, expect: expectedRows, seeksBack, usesLoad },
+        iterator,
+        {
+          directory: this.directory,
+          assertOpen: () => this.#assertOpen(),
+          onClosed: (closed) => this.#iterators.delete(closed),
+        },
+      );
       this.#iterators.add(opened);
       return opened;
     } catch (error) {

@@ -74,8 +74,10 @@ export function toOpenError(directory: string, cause: unknown): StorageError {
 export function toEngineLoadError(cause: unknown): StorageError {
   const text = errorMessageOf(cause).split("\n")[0]!;
   const missingVersion = /\b(?:GLIBC|GLIBCXX|CXXABI)_[\d.]+/.exec(text)?.[0];
-  const why = missingVersion === undefined ? text : `a library of this system is too old, and lacks ${missingVersion}`;
-  const isLoaderError = missingVersion !== undefined || (cause as { code?: unknown }).code === "ERR_DLOPEN_FAILED";
+  const why =
+    missingVersion === undefined ? text : `a library of this system is too old, and lacks ${missingVersion}`;
+  const isLoaderError =
+    missingVersion !== undefined || (cause as { code?: unknown }).code === "ERR_DLOPEN_FAILED";
   const remedy = isLoaderError
     ? ". On Linux it needs glibc 2.34 and GLIBCXX 3.4.30, as in Debian 12 and Ubuntu 22.04. Use such a system, or the container image"
     : "";

@@ -66,7 +66,11 @@ export class NeededFiles {
   #readRecord(descriptor: number): boolean {
     const bytesLeftInBlock = BLOCK_BYTES - (this.#offset % BLOCK_BYTES);
     if (bytesLeftInBlock < HEADER_BYTES) this.#offset += bytesLeftInBlock;
-    const length = validRecordLength(this.#block, 0, readSync(descriptor, this.#block, 0, BLOCK_BYTES, this.#offset));
+    const length = validRecordLength(
+      this.#block,
+      0,
+      readSync(descriptor, this.#block, 0, BLOCK_BYTES, this.#offset),
+    );
     if (length === undefined) return false;
     this.#offset += length;
     this.#fragments.push(Buffer.from(this.#block.subarray(HEADER_BYTES, length)));

@@ -63,7 +63,9 @@ function useNewerManifest(
 ): "newer" | Refusal | undefined {
   // An open writes its options last. A manifest without later options is from an open that crashed, and may be incomplete.
   const lastOpen = maxOf([0, ...filesOfKind(names, OPTIONS).map(fileNumberOf)]);
-  const others = filesOfKind(names, MANIFEST).filter((name) => name !== current && fileNumberOf(name) < lastOpen);
+  const others = filesOfKind(names, MANIFEST).filter(
+    (name) => name !== current && fileNumberOf(name) < lastOpen,
+  );
   const newest = others.at(-1);
   if (newest === undefined) return undefined;
   const manifests = [current, ...others].map((name) => parseManifest(readFileSync(join(directory, name))));

@@ -41,7 +41,9 @@ export function checkWal(directory: string): readonly WalCorruption[] {
     if (firstCorruptOffset === undefined) return [];
     const later = scans.slice(position + 1).reduce((sum, { validRecords }) => sum + validRecords, 0);
     const following = validRecordsAfter + later;
-    return [{ file, offset: firstCorruptOffset, kind: following > 0 ? "rot" : "torn", soundAfter: following }];
+    return [
+      { file, offset: firstCorruptOffset, kind: following > 0 ? "rot" : "torn", soundAfter: following },
+    ];
   });
 }
 
@@ -106,7 +108,9 @@ export function validRecordLength(bytes: Uint8Array, offset: number, end: number
   const header = RECYCLABLE_TYPES.includes(type) ? RECYCLABLE_HEADER_BYTES : HEADER_BYTES;
   const length = header + (bytes[offset + 4]! | (bytes[offset + 5]! << 8));
   if (offset + length > end) return undefined;
-  const stored = (bytes[offset]! | (bytes[offset + 1]! << 8) | (bytes[offset + 2]! << 16) | (bytes[offset + 3]! << 24)) >>> 0;
+  const stored =
+    (bytes[offset]! | (bytes[offset + 1]! << 8) | (bytes[offset + 2]! << 16) | (bytes[offset + 3]! << 24)) >>>
+    0;
   return stored === masked(crc32c(bytes.subarray(offset + 6, offset + length))) ? length : undefined;
 }
 

@@ -58,7 +58,8 @@ export function decodeAnchorSlot(slot: Uint8Array): AnchorSlot {
   if (slot.every((byte) => byte === 0)) return { kind: "empty" };
   if (slot.length !== ANCHOR_SLOT_BYTES || decodeUtf8(slot.subarray(0, 8)) !== decodeUtf8(MAGIC))
     return { kind: "damaged" };
-  if (readUint32(slot, CHECKSUM_OFFSET) !== crc32c(slot.subarray(0, CHECKSUM_OFFSET))) return { kind: "damaged" };
+  if (readUint32(slot, CHECKSUM_OFFSET) !== crc32c(slot.subarray(0, CHECKSUM_OFFSET)))
+    return { kind: "damaged" };
   const format = readUint32(slot, 8);
   if (format > ANCHOR_FORMAT) return { kind: "newer-format", format };
   const view = new DataView(slot.buffer, slot.byteOffset, slot.byteLength);

@@ -106,7 +106,11 @@ export class KeyValueLogStorage implements LogStorage {
     }
     const { identity, configuration } = bootstrap;
     const batch = store.batch();
-    batch.put("meta", META_KEYS.configuration, encodeConfigurationRow(META_KEYS.configuration, configuration));
+    batch.put(
+      "meta",
+      META_KEYS.configuration,
+      encodeConfigurationRow(META_KEYS.configuration, configuration),
+    );
     batch.put("meta", META_KEYS.compacted, encodeNumbersRow(META_KEYS.compacted, [0, 0, 0]));
     const hardState: HardState = { term: 0 as Term, vote: undefined, commit: 0 as LogIndex };
     batch.put("meta", META_KEYS.hardState, encodeHardStateRow(META_KEYS.hardState, hardState));
@@ -173,7 +177,11 @@ export class KeyValueLogStorage implements LogStorage {
       if (write.truncateFrom !== undefined) this.#truncate(write.truncateFrom);
       for (const entry of write.entries) this.#append(entry);
       if (write.hardState !== undefined) {
-        this.#batch.put("meta", META_KEYS.hardState, encodeHardStateRow(META_KEYS.hardState, write.hardState));
+        this.#batch.put(
+          "meta",
+          META_KEYS.hardState,
+          encodeHardStateRow(META_KEYS.hardState, write.hardState),
+        );
       }
     }
     // If this throws, the fields of this object are ahead of the disk. It must not be used again.
@@ -297,7 +305,11 @@ export class KeyValueLogStorage implements LogStorage {
   }
 }
 
-function assertExpected(location: string, identity: LogIdentity, expected: ExpectedLogOwner | undefined): void {
+function assertExpected(
+  location: string,
+  identity: LogIdentity,
+  expected: ExpectedLogOwner | undefined,
+): void {
   if (expected === undefined) return;
   if (identity.clusterId === expected.clusterId && identity.memberId === expected.memberId) return;
   throw new StorageIdentityError(

@@ -138,7 +138,8 @@ export class LogReader {
     const spans = columnSpans(this.activeColumn, compacted.index + 1, Number.MAX_SAFE_INTEGER - 1);
     for (const { column, from, to } of spans.toReversed()) {
       using rows = this.#store.scan(column, entryKey(from), entryKey(to + 1), { reverse: true });
-      for (let row = rows.next(); row !== undefined; row = rows.next()) yield this.#decodeEntry(row.key, row.value);
+      for (let row = rows.next(); row !== undefined; row = rows.next())
+        yield this.#decodeEntry(row.key, row.value);
     }
   }
 

@@ -121,7 +121,11 @@ export function encodeNumbersRow(key: Uint8Array, numbers: readonly number[]): U
  *
  * @returns `undefined` if the row is corrupt or doesn't hold `count` numbers.
  */
-export function decodeNumbersRow(key: Uint8Array, row: Uint8Array, count: number): readonly number[] | undefined {
+export function decodeNumbersRow(
+  key: Uint8Array,
+  row: Uint8Array,
+  count: number,
+): readonly number[] | undefined {
   const body = verifiedBody(key, row);
   if (body?.length !== 8 * count) return undefined;
   return Array.from({ length: count }, (_, position) => readUint64(body, 8 * position));

@@ -106,7 +106,11 @@ export function keyValueStoreContract(name: string, newFixture: () => Promise<Ke
             "one",
             rows.map(({ key }) => key),
           );
-          expect(rows.map(({ value }, position) => isSame(many[position], value))).toEqual([true, true, true]);
+          expect(rows.map(({ value }, position) => isSame(many[position], value))).toEqual([
+            true,
+            true,
+            true,
+          ]);
           for (const reverse of [false, true]) {
             using scanned = store.scan("one", EMPTY_BYTES, undefined, { reverse });
             for (const { key, value } of reverse ? rows.toReversed() : rows) {

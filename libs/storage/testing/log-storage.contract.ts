@@ -134,7 +134,11 @@ export function logStorageContract(name: string, newFixture: () => Promise<LogSt
       };
       const hardState = { term: 2 as Term, vote: identity.memberId, commit: index(3) };
 
-      log.changeCluster(successor, { truncateFrom: undefined, entries: [createEntry(3, 2, "alone")], hardState });
+      log.changeCluster(successor, {
+        truncateFrom: undefined,
+        entries: [createEntry(3, 2, "alone")],
+        hardState,
+      });
       await reopen();
 
       expect(log.start).toMatchObject({ identity: successor, hardState });
@@ -178,7 +182,9 @@ export function logStorageContract(name: string, newFixture: () => Promise<LogSt
       expect(read(1, 2).map(({ term }) => term)).toEqual([1, 3]);
 
       await reopen();
-      expect(log.start.tail.map(toComparable)).toEqual([createEntry(1, 1), createEntry(2, 3, "new")].map(toComparable));
+      expect(log.start.tail.map(toComparable)).toEqual(
+        [createEntry(1, 1), createEntry(2, 3, "new")].map(toComparable),
+      );
       expect(log.start.termRuns).toEqual([
         { term: 1, index: 1 },
         { term: 3, index: 2 },
@@ -257,7 +263,9 @@ export function logStorageContract(name: string, newFixture: () => Promise<LogSt
     });
 
     it("starts with the newest entries within the limit of the tail, and at least the last and the uncommitted ones", async () => {
-      log.append([appendWrite([1, 2, 3, 4, 5].map((entryIndex) => createEntry(entryIndex, 1, "0123456789")))]);
+      log.append([
+        appendWrite([1, 2, 3, 4, 5].map((entryIndex) => createEntry(entryIndex, 1, "0123456789"))),
+      ]);
       const tailAt = async (tailBytesMax: number): Promise<number[]> =>
         (await reopen({ tailBytesMax })).start.tail.map((entry) => entry.index);
       const commitTo = (commit: number): void =>
@@ -280,7 +288,9 @@ export function logStorageContract(name: string, newFixture: () => Promise<LogSt
       ["a gap", [createEntry(2, 1)]],
       ["a falling term", [createEntry(1, 2), createEntry(2, 1)]],
     ])("refuses %s as a bug of the caller", (_what, entries) => {
-      expect(() => log.append([appendWrite(entries)])).toThrow(expect.objectContaining({ code: "invariant" }));
+      expect(() => log.append([appendWrite(entries)])).toThrow(
+        expect.objectContaining({ code: "invariant" }),
+      );
     });
 
     describe("compaction", () => {
@@ -291,7 +301,13 @@ export function logStorageContract(name: string, newFixture: () => Promise<LogSt
       };
 
       beforeEach(() => {
-        log.append([appendWrite([1, 2, 3, 4, 5, 6].map((entryIndex) => createEntry(entryIndex, entryIndex < 3 ? 1 : entryIndex < 6 ? 2 : 7)))]);
+        log.append([
+          appendWrite(
+            [1, 2, 3, 4, 5, 6].map((entryIndex) =>
+              createEntry(entryIndex, entryIndex < 3 ? 1 : entryIndex < 6 ? 2 : 7),
+            ),
+          ),
+        ]);
       });
 
       it("removes entries in steps and returns the new beginning each time", async () => {
@@ -324,7 +340,9 @@ export function logStorageContract(name: string, newFixture: () => Promise<LogSt
           { term: 7, index: 7 },
           { term: 9, index: 8 },
         ]);
-        expect(() => log.append([appendWrite([createEntry(9, 6)])])).toThrow("terms never fall along the log");
+        expect(() => log.append([appendWrite([createEntry(9, 6)])])).toThrow(
+          "terms never fall along the log",
+        );
       });
 
       it("refuses entries that are not in the log", () => {
@@ -402,7 +420,9 @@ export function logStorageContract(name: string, newFixture: () => Promise<LogSt
         expect(read(from, last, Infinity).map(toComparable)).toEqual(expected);
       }
       await reopen();
-      expect(log.start.tail.map(toComparable)).toEqual(indexes(first, last).map((entryIndex) => toComparable(all.get(entryIndex)!)));
+      expect(log.start.tail.map(toComparable)).toEqual(
+        indexes(first, last).map((entryIndex) => toComparable(all.get(entryIndex)!)),
+      );
     });
 
     describe("identity", () => {
@@ -451,7 +471,9 @@ export function logStorageContract(name: string, newFixture: () => Promise<LogSt
       const entries = "log";
 
       beforeEach(async () => {
-        const write = appendWrite([1, 2, 3, 4].map((entryIndex) => createEntry(entryIndex, entryIndex < 3 ? 1 : 2, "0123456789")));
+        const write = appendWrite(
+          [1, 2, 3, 4].map((entryIndex) => createEntry(entryIndex, entryIndex < 3 ? 1 : 2, "0123456789")),
+        );
         log.append([{ ...write, hardState: { term: 2 as Term, vote: undefined, commit: index(4) } }]);
         await log[Symbol.asyncDispose]();
       });
@@ -514,7 +536,12 @@ function index(value: number): LogIndex {
   return value as LogIndex;
 }
 
-function createEntry(entryIndex: number, term: number, data = `entry ${entryIndex}`, type: EntryType = "command"): Entry {
+function createEntry(
+  entryIndex: number,
+  term: number,
+  data = `entry ${entryIndex}`,
+  type: EntryType = "command",
+): Entry {
   return { index: index(entryIndex), term: term as Term, type, data: utf8(data), chain: 1_000 + entryIndex };
 }
 

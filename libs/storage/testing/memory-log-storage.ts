@@ -94,7 +94,11 @@ export const MemoryLogStorage = {
    */
   open(disk: MemoryLogDisk, expected?: ExpectedLogOwner, options: MemoryLogOptions = {}): LogStorage {
     return closeOnError(new MemoryKeyValueStore(disk), (store) =>
-      KeyValueLogStorage.open({ location: LOCATION, tailBytesMax: TAIL_BYTES_MAX, ...options }, store, expected),
+      KeyValueLogStorage.open(
+        { location: LOCATION, tailBytesMax: TAIL_BYTES_MAX, ...options },
+        store,
+        expected,
+      ),
     );
   },
 };

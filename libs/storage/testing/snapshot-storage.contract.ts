@@ -16,7 +16,10 @@ export interface SnapshotStorageFixture {
  *
  * @param newFixture Makes an empty fixture with the columns "a" and "b". Called once per test.
  */
-export function snapshotStorageContract(name: string, newFixture: () => Promise<SnapshotStorageFixture>): void {
+export function snapshotStorageContract(
+  name: string,
+  newFixture: () => Promise<SnapshotStorageFixture>,
+): void {
   describe(`${name} as a SnapshotStorage`, () => {
     const SNAPSHOT = 7 as LogIndex;
     const NONE = 0 as LogIndex;

@@ -33,7 +33,10 @@ export class ExportFailures {
     const { reason } = partialSuccess;
     this.dropped[signal] += partialSuccess.rejectedCount;
     const verb = partialSuccess.rejectedCount === 0 ? "warns about" : "has rejected some of";
-    this.#warn(`the collector ${verb} the ${signal}`, url, { rejected: partialSuccess.rejectedCount, reason });
+    this.#warn(`the collector ${verb} the ${signal}`, url, {
+      rejected: partialSuccess.rejectedCount,
+      reason,
+    });
   }
 
   isFailing(url: string): boolean {

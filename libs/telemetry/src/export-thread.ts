@@ -47,10 +47,18 @@ export class ExportThread implements LogDestination {
   ) {
     // In a bundle, `__dirname` is the directory of the program.
     const entry = join(__dirname, "threads", "otlp-thread.js");
-    this.#worker = new Worker(entry, { name: "otlp", workerData: settings, resourceLimits: WORKER_HEAP_LIMITS })
+    this.#worker = new Worker(entry, {
+      name: "otlp",
+      workerData: settings,
+      resourceLimits: WORKER_HEAP_LIMITS,
+    })
       .on("message", (message: ExportOutcome | PartialSuccessMessage) => {
         if ("notice" in message)
-          failures.reportPartialSuccess(message.signal, settings[message.signal]!.collector.url, message.notice);
+          failures.reportPartialSuccess(
+            message.signal,
+            settings[message.signal]!.collector.url,
+            message.notice,
+          );
         else this.#onExportFinished(message);
       })
       .on("error", (error) => {

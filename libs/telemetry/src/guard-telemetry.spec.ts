@@ -62,7 +62,11 @@ describe("an exception in telemetry", () => {
   it("counts the spans of an exporter that throws as dropped", async () => {
     const { traces } = otlpSettings({ service: "", instance: "" }, { OTEL_TRACES_EXPORTER: "otlp" });
     const dropped = jest.fn();
-    const queue = createSpanQueue({ export: bug, shutdown: () => Promise.resolve() }, traces!.batching, dropped);
+    const queue = createSpanQueue(
+      { export: bug, shutdown: () => Promise.resolve() },
+      traces!.batching,
+      dropped,
+    );
     tracerWith(queue).startRequest("call", undefined)!.end();
     await expect(queue.shutdown()).rejects.toThrow("bug");
     expect(dropped.mock.calls).toEqual([[1, expect.any(Error)]]);

@@ -80,7 +80,8 @@ export class LogOutput {
   }
 
   #writeNext(): void {
-    const chunk = this.#buffered.length === 1 ? this.#buffered.pop()! : Buffer.concat(this.#buffered.splice(0));
+    const chunk =
+      this.#buffered.length === 1 ? this.#buffered.pop()! : Buffer.concat(this.#buffered.splice(0));
     if (this.#isFile)
       return write(this.#descriptor, chunk, (error, written) => this.#onWritten(chunk, error, written));
     const { error, written } = tryWrite(this.#descriptor, chunk);

@@ -142,7 +142,11 @@ class PinoLogger implements Logger {
     const isSuppressed =
       level !== "trace" &&
       level !== "debug" &&
-      this.#repeats.shouldSuppress(deduplicationKey(message, record), level === "warn" ? message : undefined, writeRepeats);
+      this.#repeats.shouldSuppress(
+        deduplicationKey(message, record),
+        level === "warn" ? message : undefined,
+        writeRepeats,
+      );
     if (!isSuppressed) this.#pino[level](record, message);
   }
 }

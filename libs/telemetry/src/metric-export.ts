@@ -18,7 +18,10 @@ const FINAL_READ_TIMEOUT_MS = 200;
 let send: ((snapshot: MetricSnapshot) => void) | undefined;
 let currentSource: MetricSource | undefined;
 
-export function startMetricExport(intervalMs: number, sendSnapshot: (snapshot: MetricSnapshot) => void): void {
+export function startMetricExport(
+  intervalMs: number,
+  sendSnapshot: (snapshot: MetricSnapshot) => void,
+): void {
   send = sendSnapshot;
   let sourceBeingRead: MetricSource | undefined;
   const tick = (): void => {

@@ -112,7 +112,11 @@ class VariableReader {
         url,
         readProxySettings(this.env, "OTLP", (warning) => this.warnings.add(warning)),
       ),
-      tlsFiles: { ca: tlsFilePath("CERTIFICATE"), cert: tlsFilePath("CLIENT_CERTIFICATE"), key: tlsFilePath("CLIENT_KEY") },
+      tlsFiles: {
+        ca: tlsFilePath("CERTIFICATE"),
+        cert: tlsFilePath("CLIENT_CERTIFICATE"),
+        key: tlsFilePath("CLIENT_KEY"),
+      },
     };
   }
 
@@ -154,7 +158,9 @@ class VariableReader {
       .flatMap((name) => name.trim().toLowerCase() || []);
     const unsupported = exporters.filter((name) => name !== "otlp" && name !== "none");
     if (unsupported.length > 0)
-      this.warnings.add(`${signal} can't be sent by ${unsupported.join(", ")}: ${variable} must be otlp or none`);
+      this.warnings.add(
+        `${signal} can't be sent by ${unsupported.join(", ")}: ${variable} must be otlp or none`,
+      );
     if (exporters.length > 0) return exporters.includes("otlp");
     // An endpoint alone turns on only traces, so that an upgrade doesn't begin to send metrics and logs.
     if (signal === "traces") return this.#text(this.#variableFor(signal, "ENDPOINT")) !== undefined;

@@ -28,10 +28,14 @@ export class TracingConfigurationError extends Error {
  * @param random Returns a number from 0 to below 1. Called for each request that begins a trace.
  * @throws {TracingConfigurationError} A variable has an invalid value.
  */
-export function createSampler(env: Readonly<Record<string, string | undefined>>, random: () => number): Sampler {
+export function createSampler(
+  env: Readonly<Record<string, string | undefined>>,
+  random: () => number,
+): Sampler {
   const name = env.OTEL_TRACES_SAMPLER || "parentbased_always_on";
   const rootName = name.replace(/^parentbased_/, "");
-  const root = rootName === "traceidratio" ? ratioSampler(parseRatio(env), random) : CONSTANT_SAMPLERS.get(rootName);
+  const root =
+    rootName === "traceidratio" ? ratioSampler(parseRatio(env), random) : CONSTANT_SAMPLERS.get(rootName);
   if (root !== undefined) return rootName === name ? root : parentBasedSampler(root);
   throw new TracingConfigurationError(
     "OTEL_TRACES_SAMPLER",
@@ -48,7 +52,8 @@ function parentBasedSampler(root: Sampler): Sampler {
 function ratioSampler(ratio: number, random: () => number): Sampler {
   return (parent) => {
     const ids = parent === undefined ? undefined : traceIdsOf(parent);
-    const position = ids === undefined ? random() : Number.parseInt(ids.traceId.slice(-8), 16) / 0x1_0000_0000;
+    const position =
+      ids === undefined ? random() : Number.parseInt(ids.traceId.slice(-8), 16) / 0x1_0000_0000;
     return position < ratio;
   };
 }

@@ -31,6 +31,7 @@ export function startLog(options: LoggerOptions, dataDir?: string): Logger {
   if (traces !== undefined) loadTracing();
   if (thread === undefined) return logger;
   flushAtExit(() => thread.flush());
-  if (metrics !== undefined) startMetricExport(metrics.intervalMs, (snapshot) => thread.sendMetrics(snapshot));
+  if (metrics !== undefined)
+    startMetricExport(metrics.intervalMs, (snapshot) => thread.sendMetrics(snapshot));
   return logger;
 }

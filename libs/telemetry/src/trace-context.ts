@@ -20,7 +20,8 @@ export interface TraceIds {
 export const TRACE_HEADER = "traceparent";
 
 // Later versions may add fields at the end, which readers of version 00 ignore.
-const TRACEPARENT = /^(?!ff|00.{54})[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-.*)?$/;
+const TRACEPARENT =
+  /^(?!ff|00.{54})[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-.*)?$/;
 const LAST_FLAGS_DIGIT_INDEX = 54;
 const SAMPLED_FLAG = 1;
 

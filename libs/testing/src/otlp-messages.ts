@@ -56,7 +56,9 @@ export function decodeSpans(request: Buffer): ExportedSpan[] {
     name: span.text(5),
     kind: KINDS[span.integer(6)]!,
     attributes: decodeAttributes(span, 9),
-    events: span.messages(11).map((event) => ({ name: event.text(2), attributes: decodeAttributes(event, 3) })),
+    events: span
+      .messages(11)
+      .map((event) => ({ name: event.text(2), attributes: decodeAttributes(event, 3) })),
     links: span.messages(13).map((link) => decodeSpanIds(link, 1)),
     statusMessage: span.message(15).text(2),
     status: STATUSES[span.message(15).integer(3)]!,
@@ -117,7 +119,9 @@ function decodeSpanIds(message: ProtobufFields, firstField: number): SpanIds {
 }
 
 function decodeAttributes(message: ProtobufFields, field: number): Attributes {
-  return Object.fromEntries(message.messages(field).map((pair) => [pair.text(1), decodeAnyValue(pair.message(2))]));
+  return Object.fromEntries(
+    message.messages(field).map((pair) => [pair.text(1), decodeAnyValue(pair.message(2))]),
+  );
 }
 
 function decodeAnyValue(value: ProtobufFields): unknown {

@@ -1,7 +1,13 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseCommand, replayTranscript, runTranscript, TranscriptError, listTranscripts } from "./transcript";
+import {
+  parseCommand,
+  replayTranscript,
+  runTranscript,
+  TranscriptError,
+  listTranscripts,
+} from "./transcript";
 
 const echo = ({ positional }: { positional: readonly string[] }): string => positional.join("\n");
 

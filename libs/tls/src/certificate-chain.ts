@@ -5,7 +5,11 @@ import { DER, DerError, DerReader } from "./der-reader";
 /** The role of a certificate's owner in a connection. */
 export type TlsRole = "client" | "server";
 
-const EXTENDED_KEY_USAGES = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2", any: "2.5.29.37.0" } as const;
+const EXTENDED_KEY_USAGES = {
+  server: "1.3.6.1.5.5.7.3.1",
+  client: "1.3.6.1.5.5.7.3.2",
+  any: "2.5.29.37.0",
+} as const;
 
 const BASIC_CONSTRAINTS = "551d13";
 const NAME_CONSTRAINTS = "551d1e";
@@ -46,7 +50,9 @@ export function isChainAcceptedByEtcd(
       issuers = unverified.flatMap((ca) => {
         const issuer = eligibleIssuers.find((candidate) => isSignedBy(ca, candidate.ca));
         if (issuer === undefined) return [];
-        return [{ ca, pathLength: Math.min(issuer.pathLength - 1, pathLengthOf(parseCertificateFields(ca))) }];
+        return [
+          { ca, pathLength: Math.min(issuer.pathLength - 1, pathLengthOf(parseCertificateFields(ca))) },
+        ];
       });
       unverified = unverified.filter((candidate) => !issuers.some(({ ca }) => ca === candidate));
     }
@@ -63,7 +69,11 @@ export function isChainAcceptedByEtcd(
 export function hasUsage(certificate: X509Certificate, role: TlsRole): boolean {
   // Node's `keyUsage` is the extended key usage.
   const usages = certificate.keyUsage as readonly string[] | undefined;
-  return usages === undefined || usages.includes(EXTENDED_KEY_USAGES[role]) || usages.includes(EXTENDED_KEY_USAGES.any);
+  return (
+    usages === undefined ||
+    usages.includes(EXTENDED_KEY_USAGES[role]) ||
+    usages.includes(EXTENDED_KEY_USAGES.any)
+  );
 }
 
 function isValidFor(certificate: X509Certificate, role: TlsRole): boolean {

@@ -33,7 +33,9 @@ export function findRevoked(
 ): X509Certificate | undefined {
   // Roots are skipped: they can't be revoked, and many have a small serial number that another CA has used too.
   const isRoot = (certificate: X509Certificate): boolean => certificate.checkIssued(certificate);
-  const revoked = presented.find((certificate, index) => serials.has(certificate.serialNumber) && (index === 0 || !isRoot(certificate)));
+  const revoked = presented.find(
+    (certificate, index) => serials.has(certificate.serialNumber) && (index === 0 || !isRoot(certificate)),
+  );
   if (revoked !== undefined) return revoked;
   // Extends the chain with the trusted intermediates. A loop over a `Set` also visits what is added meanwhile.
   const chain = new Set(presented);

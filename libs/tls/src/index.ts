@@ -22,5 +22,10 @@ export { hasSelfSignedFiles, selfSignedFiles } from "./self-signed-files";
 export { TlsDialer, type TlsDialerOptions } from "./tls-dialer";
 export { readTlsFiles, type TlsFiles, TlsFileWatch } from "./tls-files";
 export { lacksTrustedCa, unmapIpv4, type TlsVerifierDependencies } from "./tls-verifier";
-export { TlsTermination, type TlsDependencies, type TlsOptions, HANDSHAKE_TIMEOUT_MS } from "./tls-termination";
+export {
+  TlsTermination,
+  type TlsDependencies,
+  type TlsOptions,
+  HANDSHAKE_TIMEOUT_MS,
+} from "./tls-termination";
 export { trialHandshake } from "./trial-handshake";

@@ -44,7 +44,10 @@ export async function isForAddress(
     // A certificate for pods often leaves out the cluster's domain, which the resolver adds: *.peers.default.svc.
     return await isAnyTrue(wildcardSuffixes.map((suffix) => resolvesToAddress(name.split(".")[0]! + suffix)));
   };
-  return await isAnyTrue([...names.filter((name) => !name.startsWith("*.")).map(resolvesToAddress), matchesReverseLookup()]);
+  return await isAnyTrue([
+    ...names.filter((name) => !name.startsWith("*.")).map(resolvesToAddress),
+    matchesReverseLookup(),
+  ]);
 }
 
 /** Resolves to true as soon as one lookup does, without waiting for slower ones. A lookup that fails counts as false. */

@@ -2,7 +2,12 @@ import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { connect, getCACertificates, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { isForHost, isForServer } from "./host-names";
-import { systemAuthorities, TlsVerifier, type TlsVerifierDependencies, type TlsVerifierOptions } from "./tls-verifier";
+import {
+  systemAuthorities,
+  TlsVerifier,
+  type TlsVerifierDependencies,
+  type TlsVerifierOptions,
+} from "./tls-verifier";
 
 export interface TlsDialerOptions extends TlsVerifierOptions {
   /** How the server is verified. A "member" needs its host in subjectAltName. A "server" may have it in its common name, and may be signed by one of Node's bundled CAs. "any-host" needs only a valid certificate. With "anybody", the connection is encrypted but not verified. */

@@ -38,7 +38,9 @@ export class TlsFileWatch {
    * @returns The new contents, for {@link readTlsFiles}, if the files have changed since the last call.
    */
   async readIfChanged(): Promise<ReadFile | undefined> {
-    const fingerprints = await Promise.all(this.#paths.map((path) => stat(path).then(fileFingerprint, () => UNREADABLE)));
+    const fingerprints = await Promise.all(
+      this.#paths.map((path) => stat(path).then(fileFingerprint, () => UNREADABLE)),
+    );
     if (fingerprints.join() === this.#fingerprint) return undefined;
     this.#fingerprint = fingerprints.join();
     const contents = await Promise.allSettled(this.#paths.map((path) => readSmallFileAsync(path)));

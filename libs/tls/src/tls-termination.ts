@@ -79,7 +79,11 @@ export class TlsTermination {
 
   /** Starts a handshake. The connection belongs to this object afterwards. */
   accept(connection: Duplex & RemoteAddress): void {
-    const { clientCertificates, protocols = ["h2", "http/1.1"], handshakeMs = HANDSHAKE_TIMEOUT_MS } = this.options;
+    const {
+      clientCertificates,
+      protocols = ["h2", "http/1.1"],
+      handshakeMs = HANDSHAKE_TIMEOUT_MS,
+    } = this.options;
     const address = peerLogFields(connection);
     const socket = new TLSSocket(connection, {
       isServer: true,
@@ -138,7 +142,10 @@ export class TlsTermination {
 
   #verify(socket: ServerSocket): TlsVerdict {
     const error = socket.ssl.verifyError();
-    return this.#verifier.verify(socket, { role: "client", chainError: error ? String(error.code) : undefined });
+    return this.#verifier.verify(socket, {
+      role: "client",
+      chainError: error ? String(error.code) : undefined,
+    });
   }
 
   #logRefusal(address: RemoteAddress, reason: string): void {

@@ -106,7 +106,9 @@ export class TlsVerifier {
     // Each group of files is reloaded separately, so that a new CRL applies even while a new key is still missing.
     const fileGroups = groupFiles(options.files);
     this.#fileGroups = fileGroups.map((files) => ({ files, watch: new TlsFileWatch(files) }));
-    const secrets = fileGroups.map((part) => readTlsFiles(part)).reduce((all, part) => ({ ...all, ...part }), {});
+    const secrets = fileGroups
+      .map((part) => readTlsFiles(part))
+      .reduce((all, part) => ({ ...all, ...part }), {});
     this.#context = this.#applySecrets({ ...secrets, ...options.pair });
     this.#warnIfCrlExpired();
     if (fileGroups.length > 0 && options.isShortLived !== true) TlsVerifier.#watch(new WeakRef(this));
@@ -154,7 +156,8 @@ export class TlsVerifier {
     }
     if (this.options.admitsOnlyServers === true && !hasUsage(leaf, "server"))
       return "its certificate is valid only for clients";
-    if (this.options.admitsOnlyServers === true && !hasHostNames(leaf)) return "its certificate names no host";
+    if (this.options.admitsOnlyServers === true && !hasHostNames(leaf))
+      return "its certificate names no host";
     if (!hasAllowedName(leaf, this.options.allowedNames ?? {})) return "its certificate has no allowed name";
     return findHostMismatch?.(leaf) ?? this.#findRevocation(chain);
   }
@@ -169,7 +172,8 @@ export class TlsVerifier {
 
   #remember(chain: readonly X509Certificate[]): void {
     this.#acceptedChains.set(chain.map(({ fingerprint256 }) => fingerprint256).join(), chain);
-    if (this.#acceptedChains.size > ACCEPTED_MAX) this.#acceptedChains.delete(this.#acceptedChains.keys().next().value!);
+    if (this.#acceptedChains.size > ACCEPTED_MAX)
+      this.#acceptedChains.delete(this.#acceptedChains.keys().next().value!);
   }
 
   /** Polls the files. The timer holds only a weak reference, so polling ends when the verifier is garbage-collected. Checks never overlap, however long they take. */
@@ -205,7 +209,15 @@ export class TlsVerifier {
   #applySecrets(secrets: TlsSecrets): SecureContext {
     const { minVersion, maxVersion, ciphers } = this.options;
     const { cert, key, ca = this.contextOptions.ca } = secrets;
-    const context = createEtcdSecureContext({ ...this.contextOptions, cert, key, ca, minVersion, maxVersion, ciphers });
+    const context = createEtcdSecureContext({
+      ...this.contextOptions,
+      cert,
+      key,
+      ca,
+      minVersion,
+      maxVersion,
+      ciphers,
+    });
     this.#secrets = secrets;
     this.#trusted = secrets.ca === undefined ? [] : parseCertificates(Buffer.from(secrets.ca.join("")));
     return context;
@@ -218,7 +230,9 @@ export class TlsVerifier {
       this.dependencies.logger?.warn("closed connection", { ...peerLogFields(socket), reason });
       socket.destroy();
     }
-    const revoked = [...this.#acceptedChains].filter(([, chain]) => this.#findRevocation(chain) !== undefined);
+    const revoked = [...this.#acceptedChains].filter(
+      ([, chain]) => this.#findRevocation(chain) !== undefined,
+    );
     for (const [fingerprints] of revoked) this.#acceptedChains.delete(fingerprints);
     if (revoked.length > 0) this.dependencies.revoked?.();
   }

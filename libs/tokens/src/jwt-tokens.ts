@@ -65,12 +65,15 @@ export function parseJwtSettings(setting: string, read?: (path: string) => Buffe
   const ttlMs = parseDurationMs(ttl);
   if (ttlMs === undefined || ttlMs <= 0)
     throw new TokenSettingsError(`--auth-token: ttl "${ttl}" is not a time such as 5m`);
-  const [privateKey, publicKey] = ["priv-key", "pub-key"].map((name) => readKeyFile(name, fields.get(name), read));
+  const [privateKey, publicKey] = ["priv-key", "pub-key"].map((name) =>
+    readKeyFile(name, fields.get(name), read),
+  );
   const paths = ["priv-key", "pub-key"].flatMap((name) => fields.get(name) ?? []);
   const isSymmetric = algorithm.startsWith("HS");
   const signingKey = privateKey ?? (isSymmetric ? publicKey : undefined);
   const verificationKey = isSymmetric ? signingKey : (publicKey ?? derivePublicKey(privateKey));
-  if (verificationKey === undefined) throw new TokenSettingsError("--auth-token: jwt needs priv-key or pub-key");
+  if (verificationKey === undefined)
+    throw new TokenSettingsError("--auth-token: jwt needs priv-key or pub-key");
   return { paths, algorithm: algorithm as Algorithm, ttlMs, signingKey, verificationKey };
 }
 
@@ -91,7 +94,8 @@ export class JwtTokens implements TokenProvider {
   ) {
     let testToken: string | undefined;
     try {
-      testToken = signingKey && createSigner({ key: signingKey, algorithm, expiresIn: TEST_TOKEN_TTL_MS })({});
+      testToken =
+        signingKey && createSigner({ key: signingKey, algorithm, expiresIn: TEST_TOKEN_TTL_MS })({});
       this.#sign =
         signingKey && createSigner({ key: signingKey, algorithm, expiresIn: ttlMs, noTimestamp: false });
       this.#verify = createVerifier({

@@ -53,7 +53,11 @@ export class SimpleTokens implements TokenProvider {
     const issuedAt = this.dependencies.now();
     // A session token gets a negative issue time, so it counts as expired at every process that remembers no use of it.
     const encodedIssueTime = isSession ? -issuedAt : issuedAt;
-    const claims = [Buffer.from(name).toString("base64url"), encodedIssueTime.toString(36), since.toString(36)];
+    const claims = [
+      Buffer.from(name).toString("base64url"),
+      encodedIssueTime.toString(36),
+      since.toString(36),
+    ];
     const text = `${claims.join(".")}-${formatClusterId(this.dependencies)}`;
     const signature = signatureOf(tokenKey, text);
     // The issue time is by this machine's clock. The other processes are sent the token's age, which is valid on any clock.
@@ -70,7 +74,8 @@ export class SimpleTokens implements TokenProvider {
     const now = this.dependencies.now();
     const unusedMs = now - (this.#uses.lastUsedAt(verified.id) ?? verified.issuedAt);
     if (unusedMs > ttlMs) return undefined;
-    if (unusedMs >= Math.max(USE_INTERVAL_MS_MIN, ttlMs / USES_PER_TTL)) this.#uses.recordUse(verified.id, now);
+    if (unusedMs >= Math.max(USE_INTERVAL_MS_MIN, ttlMs / USES_PER_TTL))
+      this.#uses.recordUse(verified.id, now);
     return verified.caller;
   }
 

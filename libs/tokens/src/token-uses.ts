@@ -127,7 +127,8 @@ export class TokenUses {
     const cluster = this.#cluster;
     if (cluster === undefined) return;
     for (const id of ids) this.#unpublished.add(id);
-    if (this.#unpublished.size > 0) this.#timer ??= cluster.clock.setTimer(BATCH_MS, () => this.#publish(cluster));
+    if (this.#unpublished.size > 0)
+      this.#timer ??= cluster.clock.setTimer(BATCH_MS, () => this.#publish(cluster));
   }
 
   /** Publishes the pending uses and revocations. It sends ages and not times, because the clocks of the machines may differ. */

@@ -114,7 +114,8 @@ export class WatcherQuotas {
 
   #livePeers(): ReadonlyMap<string, Peer> {
     const now = this.dependencies.clock.now();
-    for (const [id, { lastSeenAt }] of this.#peers) if (now - lastSeenAt > PEER_TIMEOUT_MS) this.#peers.delete(id);
+    for (const [id, { lastSeenAt }] of this.#peers)
+      if (now - lastSeenAt > PEER_TIMEOUT_MS) this.#peers.delete(id);
     return this.#peers;
   }
 
@@ -123,7 +124,13 @@ export class WatcherQuotas {
     const awaited = new Set(this.#livePeers().keys());
     const timer = this.dependencies.clock.setTimer(RESPONSE_TIMEOUT_MS, () => this.#decide());
     this.#rounds += 1;
-    this.#round = { number: this.#rounds, reservations: this.#waiting, awaited, reportedLimits: new Map(), timer };
+    this.#round = {
+      number: this.#rounds,
+      reservations: this.#waiting,
+      awaited,
+      reportedLimits: new Map(),
+      timer,
+    };
     this.#waiting = new Set();
     if (awaited.size === 0) this.#decide();
     else this.#publish({ asks: this.#rounds });
@@ -152,7 +159,10 @@ export class WatcherQuotas {
       done(fits ? undefined : { prefix: EMPTY_BYTES, user, name: "watchers", limit, use: reportedUsage });
     }
     this.#round = undefined;
-    this.#waiting = new Set([...undecided.filter((reservation) => reservations.has(reservation)), ...this.#waiting]);
+    this.#waiting = new Set([
+      ...undecided.filter((reservation) => reservations.has(reservation)),
+      ...this.#waiting,
+    ]);
     if (this.#peers.size > 0) this.#publish({});
     this.#startRound();
   }
@@ -161,11 +171,22 @@ export class WatcherQuotas {
     const totals = new Map(this.dependencies.countOpenWatchers());
     for (const [id, { counts }] of this.#livePeers())
       for (const [user, { held, claimed }] of counts)
-        totals.set(user, (totals.get(user) ?? 0) + held + (withPriorReservations && id < this.id ? claimed : 0));
+        totals.set(
+          user,
+          (totals.get(user) ?? 0) + held + (withPriorReservations && id < this.id ? claimed : 0),
+        );
     return totals;
   }
 
-  #receive({ sender, hasLimits, isNew, asks, answersTo: responsesTo, answers: responses, users }: Counts): void {
+  #receive({
+    sender,
+    hasLimits,
+    isNew,
+    asks,
+    answersTo: responsesTo,
+    answers: responses,
+    users,
+  }: Counts): void {
     const id = sender ?? "";
     const reportedCounts = (users ?? []).map(({ user, held, claimed, limit }) => ({
       user: user ?? "",
@@ -193,12 +214,14 @@ export class WatcherQuotas {
     const openCounts = this.dependencies.countOpenWatchers();
     const limits = this.dependencies.limits?.();
     const reservations = Map.groupBy(this.#round?.reservations ?? [], ({ user }) => user);
-    const users = [...new Set([...openCounts.keys(), ...reservations.keys(), ...requestedUsers])].map((user) => ({
-      user,
-      held: openCounts.get(user) ?? 0,
-      claimed: reservations.get(user)?.reduce((sum, { count }) => sum + count, 0) ?? 0,
-      limit: limits?.get(user) ?? 0,
-    }));
+    const users = [...new Set([...openCounts.keys(), ...reservations.keys(), ...requestedUsers])].map(
+      (user) => ({
+        user,
+        held: openCounts.get(user) ?? 0,
+        claimed: reservations.get(user)?.reduce((sum, { count }) => sum + count, 0) ?? 0,
+        limit: limits?.get(user) ?? 0,
+      }),
+    );
     const watchers = { ...fields, sender: this.id, hasLimits: this.#hasLimits, users };
     this.#timer?.cancel();
     this.#timer = this.isActive ? clock.setTimer(HEARTBEAT_MS, () => this.#publish({})) : undefined;

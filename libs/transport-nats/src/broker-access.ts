@@ -66,7 +66,8 @@ export function brokerAccess(settings: BrokerSettings): BrokerAccess {
   }
   if (urlLogin === undefined) return { ...access, login: undefined };
   const mismatches = urls.filter(({ user, pass }) => user !== urlLogin.user || pass !== urlLogin.pass);
-  if (mismatches.length > 0) throw new BrokerAccessError("All broker URLs must have the same user and password");
+  if (mismatches.length > 0)
+    throw new BrokerAccessError("All broker URLs must have the same user and password");
   if (urlLogin.user === "" || urlLogin.user.length > 64)
     throw new BrokerAccessError("The user in a broker's URL must have 1 to 64 characters");
   return { ...access, ...urlLogin, login: inboxTokenForUser(urlLogin.user) };
@@ -133,7 +134,9 @@ type Secret = { readonly login: string } & (
   | { readonly key: UserKey; readonly jwt: string | undefined }
 );
 
-function loadCredentials(givenPath: string): Pick<BrokerAccess, "authenticator" | "credentialsFile" | "login"> {
+function loadCredentials(
+  givenPath: string,
+): Pick<BrokerAccess, "authenticator" | "credentialsFile" | "login"> {
   const initialSecret = readSecret(givenPath);
   const path = resolve(givenPath);
   // A pipe can be read only once.

@@ -46,7 +46,9 @@ export class BrokerPings {
 
   add(connection: PingedConnection): void {
     this.#states.push({ connection, unanswered: 0, receivedBytes: 0 });
-    this.#timer ??= setAlignedInterval(this.clock, this.options.pingIntervalMs ?? INTERVAL_MS, () => this.#tick());
+    this.#timer ??= setAlignedInterval(this.clock, this.options.pingIntervalMs ?? INTERVAL_MS, () =>
+      this.#tick(),
+    );
   }
 
   remove(connection: PingedConnection): void {

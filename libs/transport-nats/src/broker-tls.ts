@@ -153,7 +153,9 @@ export class BrokerTls {
    * A wrong order could last for ever: an attempt that waits for an INFO takes the last free connection, so the broker refuses the connection of `detectHandshakeOrder`.
    */
   async #detectOrderFromFirstLines(servers: readonly string[], options: FirstLineOptions): Promise<void> {
-    const lines = await Promise.all(servers.map((server) => readBrokerFirstLine(server, options).catch(() => "")));
+    const lines = await Promise.all(
+      servers.map((server) => readBrokerFirstLine(server, options).catch(() => "")),
+    );
     if (options.signal.aborted) return;
     if (lines.some((line) => line.startsWith("INFO "))) this.#isHandshakeFirst = false;
     else if (lines.some((line) => parseBrokerError(line) !== undefined)) this.#isHandshakeFirst = true;

@@ -46,7 +46,9 @@ export class LoginAttempts {
       // Other connections may share the file, and offer another secret next.
       this.#inboxPrefix = this.#offeredInboxPrefix;
       this.onAttempt();
-      return this.options.onUnresponsive === undefined ? proof : Object.assign({ [CHOOSES_BROKER]: true }, proof);
+      return this.options.onUnresponsive === undefined
+        ? proof
+        : Object.assign({ [CHOOSES_BROKER]: true }, proof);
     };
     const reconnectDelayHandler = (): number => {
       const minDelayMs = this.#refusals > TOLERATED_REFUSALS ? REFUSED_WAIT_MS : 0;
@@ -126,7 +128,11 @@ export class LoginAttempts {
     const { tls } = this.options;
     if (tls === undefined) return false;
     const detection = (this.#orderDetection = new AbortController());
-    const isWrong = await tls.detectHandshakeOrder(connectTimeoutMsOf(this.options), detection.signal, isReconnect);
+    const isWrong = await tls.detectHandshakeOrder(
+      connectTimeoutMsOf(this.options),
+      detection.signal,
+      isReconnect,
+    );
     if (this.#orderDetection === detection) this.cancelOrderDetection();
     return isWrong;
   }

@@ -73,7 +73,11 @@ export const NatsTransport = {
         clock,
       );
       const combinedLink = directLink?.wrap(link) ?? link;
-      const core = new TransportCore(options, { clock, link: combinedLink, scheduler: { post: queueMicrotask } });
+      const core = new TransportCore(options, {
+        clock,
+        link: combinedLink,
+        scheduler: { post: queueMicrotask },
+      });
       return Object.assign(core, {
         broker: () => describeBroker(connection),
         inboxPrefix: () => logins.inboxPrefix,
@@ -105,7 +109,8 @@ export async function dial(
   for (;;) {
     const leftMs = deadline - clock.now();
     if (leftMs <= 0) {
-      const knownCause = tlsError ?? (options.first === undefined ? await findRefusal(options.servers) : undefined);
+      const knownCause =
+        tlsError ?? (options.first === undefined ? await findRefusal(options.servers) : undefined);
       throw new BrokerUnreachableError(options.servers, withinMs, {
         cause: knownCause ?? withTlsHint(cause, options.tls !== undefined),
       });

@@ -26,7 +26,8 @@ export function explainFailedReconnects(
   let attemptedServer: string | undefined;
   const queriedAt = new Map<string, number>();
   const queryRefusal = async (server: string | undefined): Promise<void> => {
-    if (server === undefined || clock.now() - (queriedAt.get(server) ?? -Infinity) < QUERY_INTERVAL_MS) return;
+    if (server === undefined || clock.now() - (queriedAt.get(server) ?? -Infinity) < QUERY_INTERVAL_MS)
+      return;
     queriedAt.set(server, clock.now());
     const text = await readRefusal(server);
     if (text !== undefined && !internals.connected) onRefusal(text);

@@ -12,5 +12,7 @@ it.each([
   ["a wider permission too", allowing("quorate.c.inbox.billing.>", "quorate.>"), "KEY"],
   ["claims of wrong types", { tags: 1, ...allowing(null) }, "KEY"],
 ])("the inbox of a JWT with %s", (_, nats, login) => {
-  expect(inboxTokenForJwt(`a.${Buffer.from(JSON.stringify({ nats })).toString("base64url")}.b`, "KEY")).toBe(login);
+  expect(inboxTokenForJwt(`a.${Buffer.from(JSON.stringify({ nats })).toString("base64url")}.b`, "KEY")).toBe(
+    login,
+  );
 });

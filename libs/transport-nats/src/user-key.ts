@@ -26,7 +26,11 @@ export class UserKey {
   /** @returns `undefined` if `seed` isn't a valid seed of a user. */
   static ofSeed(seed: string): UserKey | undefined {
     const bytes = fromBase32(seed);
-    if (bytes?.length !== SEED_BYTES || bytes[0] !== (SEED_PREFIX | (USER_PREFIX >> 5)) || bytes[1] !== (USER_PREFIX & 31) << 3)
+    if (
+      bytes?.length !== SEED_BYTES ||
+      bytes[0] !== (SEED_PREFIX | (USER_PREFIX >> 5)) ||
+      bytes[1] !== (USER_PREFIX & 31) << 3
+    )
       return undefined;
     const content = bytes.subarray(0, -2);
     return bytes.readUInt16LE(SEED_BYTES - 2) === crc16(content)

@@ -79,7 +79,9 @@ export interface DirectLinkProvider {
 }
 
 /** Combines several providers. A message takes the first direct path that can carry it. */
-export function combineDirectLinks(...providers: readonly (DirectLinkProvider | undefined)[]): DirectLinkProvider {
+export function combineDirectLinks(
+  ...providers: readonly (DirectLinkProvider | undefined)[]
+): DirectLinkProvider {
   return { wrap: (link) => providers.reduceRight((inner, provider) => provider?.wrap(inner) ?? inner, link) };
 }
 

@@ -5,7 +5,14 @@ export { verifyProof, createProof } from "./direct/handshake";
 export type * from "./direct/peer-channels";
 export * from "./errors";
 export * from "./core/fragment";
-export { headerOf, NO_MEMORY_ERROR, serviceErrorHeaders, serviceErrorOf, TAKES_PARTS, takesParts } from "./headers";
+export {
+  headerOf,
+  NO_MEMORY_ERROR,
+  serviceErrorHeaders,
+  serviceErrorOf,
+  TAKES_PARTS,
+  takesParts,
+} from "./headers";
 export * from "./instances/instance-choice";
 export { groupSubjectOf, newProbe } from "./core/instance-subjects";
 export * from "./process-exchange";

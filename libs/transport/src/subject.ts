@@ -35,7 +35,8 @@ export function subjectMatches(pattern: string, subject: string): boolean {
   let subjectIndex = 0;
   while (patternIndex < pattern.length) {
     if (subjectIndex >= subject.length) return false;
-    const wildcard = tokenEnd(pattern, patternIndex) === patternIndex + 1 ? pattern.charCodeAt(patternIndex) : 0;
+    const wildcard =
+      tokenEnd(pattern, patternIndex) === patternIndex + 1 ? pattern.charCodeAt(patternIndex) : 0;
     if (wildcard === GREATER_THAN) return true;
     const subjectEnd = tokenEnd(subject, subjectIndex);
     if (wildcard === STAR) {

@@ -103,7 +103,9 @@ class MemoryChannel implements PeerChannel {
     }
     const copy = copyBytes(payload);
     this.#transmit((to) => {
-      poisonedBuffer.withView(copy, (view) => to.#receive({ subject, payload: view, reply, headers, noResponders: false }));
+      poisonedBuffer.withView(copy, (view) =>
+        to.#receive({ subject, payload: view, reply, headers, noResponders: false }),
+      );
     });
   }
 

@@ -59,7 +59,11 @@ export class MemoryNetwork {
     private readonly dependencies: MemoryNetworkDependencies,
   ) {
     this.faults = new FaultPlan(options.faults);
-    this.#channels = new MemoryChannels({ ...dependencies, faults: this.faults, poisonedBuffer: this.#poisonedBuffer });
+    this.#channels = new MemoryChannels({
+      ...dependencies,
+      faults: this.faults,
+      poisonedBuffer: this.#poisonedBuffer,
+    });
     this.#broker = {
       clock: dependencies.clock,
       scheduler: dependencies.scheduler,
@@ -212,7 +216,10 @@ export class MemoryNetwork {
     };
     for (const to of this.#subscriptions.receivers(reply, this.dependencies.prng)) {
       if (to.client === from)
-        this.#transitQueue(from, from).send(0, this.#createDelivery(from, to, envelope, { noResponders: true }));
+        this.#transitQueue(from, from).send(
+          0,
+          this.#createDelivery(from, to, envelope, { noResponders: true }),
+        );
     }
   }
 

@@ -216,7 +216,9 @@ export function transportContract(name: string, start: () => Promise<TransportCo
       it("reports for certain that the subject has no subscribers", async () => {
         const sender = await connect("sender");
         expect(await sendRequest(sender, `${subject}.nobody`, utf8("?"))).toEqual({ kind: "no-responders" });
-        expect(await sendRequest(sender, `${subject}.nobody`, largePayload(broker, 3))).toEqual({ kind: "no-responders" });
+        expect(await sendRequest(sender, `${subject}.nobody`, largePayload(broker, 3))).toEqual({
+          kind: "no-responders",
+        });
       });
 
       it("times out", async () => {
@@ -242,7 +244,9 @@ export function transportContract(name: string, start: () => Promise<TransportCo
           Array.from({ length: 60 }, () => sendRequest(sender, `${subject}.echo`, utf8("hello"))),
         );
         expect(new Set(responses.map(({ text }) => text))).toEqual(new Set(["0 echo hello", "1 echo hello"]));
-        expect((await sendRequest(sender, `${subject}.shout`, utf8("hello"))).text).toMatch(/^[01] shout hello$/);
+        expect((await sendRequest(sender, `${subject}.shout`, utf8("hello"))).text).toMatch(
+          /^[01] shout hello$/,
+        );
         await served[0]!.stop();
         await first.flush();
         expect((await sendRequest(sender, `${subject}.echo`, utf8("again"))).text).toBe("1 echo again");
@@ -392,7 +396,9 @@ function service(transport: Transport, subject: string, instance: string) {
 }
 
 function largePayload(broker: TransportContractBroker, times: number): Uint8Array {
-  return new Uint8Array(Math.ceil(broker.fragmentBytes * times) + 1).map((_, index) => (index * 31) ^ (index >> 8));
+  return new Uint8Array(Math.ceil(broker.fragmentBytes * times) + 1).map(
+    (_, index) => (index * 31) ^ (index >> 8),
+  );
 }
 
 /** Collects received messages, and can wait for more. */

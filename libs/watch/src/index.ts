@@ -7,7 +7,12 @@ export {
   type HistoryQuery,
   type WatchHubOptions,
 } from "./watch-hub";
-export { WatchSubscriber, type SubscriberControl, type ReceiveResult, type SeenRevision } from "./watch-subscriber";
+export {
+  WatchSubscriber,
+  type SubscriberControl,
+  type ReceiveResult,
+  type SeenRevision,
+} from "./watch-subscriber";
 export { PackedRange } from "./packed-range";
 export { estimateWatcherBytes } from "./watcher";
 export { itemSize } from "./delivery-queue";

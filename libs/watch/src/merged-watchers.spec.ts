@@ -30,10 +30,9 @@ function benchWith(...commands: WatchCommand[]): HubHarness {
 
 describe("merged watchers", () => {
   it("catch up in the order of the store, under the number of the first", () => {
-    expect(benchWith(create(1, singleKey("a"), 5, MERGE), create(2, singleKey("c"), 5)).deliveredItems()).toEqual([
-      "1/created 1 next=5 revision=8",
-      "1/1: c@5 a@7 c@8 a@8 revision=8 next=9",
-    ]);
+    expect(
+      benchWith(create(1, singleKey("a"), 5, MERGE), create(2, singleKey("c"), 5)).deliveredItems(),
+    ).toEqual(["1/created 1 next=5 revision=8", "1/1: c@5 a@7 c@8 a@8 revision=8 next=9"]);
   });
 
   it.each([

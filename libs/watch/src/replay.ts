@@ -128,7 +128,10 @@ function groupWatchers(watchers: Iterable<Watcher>): Set<ReplayGroup> {
   const byStream = new Map<Watcher["stream"], StreamGroups>();
   const groups = new Set<ReplayGroup>();
   for (const watcher of watchers) {
-    const streamGroups = byStream.getOrInsertComputed(watcher.stream, () => ({ groups: new Map(), bytes: 0 }));
+    const streamGroups = byStream.getOrInsertComputed(watcher.stream, () => ({
+      groups: new Map(),
+      bytes: 0,
+    }));
     const groupKey = `${watcher.next} ${watcher.specText}`;
     const group = streamGroups.groups.get(groupKey);
     if (group !== undefined) {

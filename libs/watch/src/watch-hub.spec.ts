@@ -22,7 +22,10 @@ describe("WatchHub", () => {
     bench.command(1, create(1, singleKey("a")));
     expect(bench.deliveredItems()).toEqual(["1/created 1 next=11 revision=10"]);
     bench.feed([event("a", 11), event("b", 11), event("b", 12), event("a", 13), event("a", 13)]);
-    expect(bench.deliveredItems()).toEqual(["1/1: a@11 revision=11 next=12", "1/1: a@13 a@13 revision=13 next=14"]);
+    expect(bench.deliveredItems()).toEqual([
+      "1/1: a@11 revision=11 next=12",
+      "1/1: a@13 a@13 revision=13 next=14",
+    ]);
   });
 
   it("serves a watcher that needs previous key-values from history while the feed lacks them", () => {
@@ -42,7 +45,10 @@ describe("WatchHub", () => {
     expect(bench.deliveredItems()).toEqual(["1/1: a@11 revision=11 next=12"]);
     expect(hub.nextHistoryQuery()).toEqual({ from: eventPosition(11), withPrevious: true, ...OF_A });
     bench.history(11, 12, [event("a", 11)]);
-    expect([bench.deliveredItems(), hub.wantsPrevious]).toEqual([["1/2: a@11|prev revision=11 next=12"], true]);
+    expect([bench.deliveredItems(), hub.wantsPrevious]).toEqual([
+      ["1/2: a@11|prev revision=11 next=12"],
+      true,
+    ]);
     bench.command(1, { kind: "cancel", watcher: watcher(2) });
     expect(hub.wantsPrevious).toBe(false);
   });
@@ -202,7 +208,10 @@ describe("WatchHub", () => {
     bench.feed([event("a", 11), event("a", 12)]);
     bench.open(1);
     bench.command(1, create(1, singleKey("a"), 12));
-    expect(bench.deliveredItems()).toEqual(["1/created 1 next=12 revision=12", "1/1: a@12 revision=12 next=13"]);
+    expect(bench.deliveredItems()).toEqual([
+      "1/created 1 next=12 revision=12",
+      "1/1: a@12 revision=12 next=13",
+    ]);
     bench.command(1, create(2, singleKey("a"), 5));
     expect(bench.deliveredItems()).toEqual(["1/created 2 next=5 revision=12"]);
     expect(bench.nextHistoryRevision()).toBe(5);
@@ -210,7 +219,10 @@ describe("WatchHub", () => {
     expect(bench.nextHistoryRevision()).toBe(8);
     bench.history(8, 13, [event("a", 11), event("a", 12)]);
     expect(bench.nextHistoryRevision()).toBeUndefined();
-    expect(bench.deliveredItems()).toEqual(["1/2: a@5 a@7 revision=7 next=8", "1/2: a@11 a@12 revision=12 next=13"]);
+    expect(bench.deliveredItems()).toEqual([
+      "1/2: a@5 a@7 revision=7 next=8",
+      "1/2: a@11 a@12 revision=12 next=13",
+    ]);
     bench.feed([event("a", 13)]);
     expect(bench.deliveredItems()).toEqual(["1/1,2: a@13 revision=13 next=14"]);
   });
@@ -227,7 +239,12 @@ describe("WatchHub", () => {
   it("sends one item to all watchers of a stream with the same spec, also for past events", () => {
     const bench = new HubHarness(10, { deliveriesMax: 1 });
     bench.open(1);
-    bench.command(1, create(1, singleKey("a")), create(2, singleKey("a"), 0, { prevKv: true }), create(3, singleKey("a")));
+    bench.command(
+      1,
+      create(1, singleKey("a")),
+      create(2, singleKey("a"), 0, { prevKv: true }),
+      create(3, singleKey("a")),
+    );
     bench.deliveredItems();
     bench.feed([event("a", 11), event("a", 12), event("a", 13), event("b", 13)]);
     bench.hub.acknowledge(stream(1), 1);
@@ -237,14 +254,22 @@ describe("WatchHub", () => {
     ]);
     bench.hub.acknowledge(stream(1), 2);
     bench.feed([event("a", 14)]);
-    expect(bench.deliveredItems()).toEqual(["1/1,3: a@14 revision=14 next=15", "1/2: a@14|prev revision=14 next=15"]);
+    expect(bench.deliveredItems()).toEqual([
+      "1/1,3: a@14 revision=14 next=15",
+      "1/2: a@14|prev revision=14 next=15",
+    ]);
   });
 
   it("sends separate items to watchers that start at different revisions", () => {
     const bench = new HubHarness(10);
     bench.feed([event("a", 11), event("a", 12), event("a", 13)]);
     bench.open(1);
-    bench.command(1, create(1, singleKey("a"), 11), create(2, singleKey("a"), 13), create(3, singleKey("a"), 13));
+    bench.command(
+      1,
+      create(1, singleKey("a"), 11),
+      create(2, singleKey("a"), 13),
+      create(3, singleKey("a"), 13),
+    );
     expect(bench.deliveredItems().slice(3)).toEqual([
       "1/1: a@11 a@12 a@13 revision=13 next=14",
       "1/2,3: a@13 revision=13 next=14",
@@ -287,7 +312,10 @@ describe("WatchHub", () => {
     expect(bench.deliveredItems()).toEqual([]);
     expect(bench.nextHistoryRevision()).toBe(11);
     bench.history(11, 14, [event("a", 12)]);
-    expect(bench.deliveredItems()).toEqual(["1/1: a@12 revision=13 next=13", "1/1: a@14 revision=14 next=15"]);
+    expect(bench.deliveredItems()).toEqual([
+      "1/1: a@12 revision=13 next=13",
+      "1/1: a@14 revision=14 next=15",
+    ]);
   });
 
   it("ignores the revisions of a batch that it has already", () => {
@@ -298,7 +326,11 @@ describe("WatchHub", () => {
     bench.feed([event("a", 11), event("a", 12)]);
     bench.feed([event("a", 12), event("a", 13)], 11);
     bench.feed([event("a", 11)], 10);
-    expect(bench.deliveredItems().map((text) => text.slice(0, 9))).toEqual(["1/1: a@11", "1/1: a@12", "1/1: a@13"]);
+    expect(bench.deliveredItems().map((text) => text.slice(0, 9))).toEqual([
+      "1/1: a@11",
+      "1/1: a@12",
+      "1/1: a@13",
+    ]);
   });
 
   it("pauses a subscriber that doesn't acknowledge, and sends it everything later", () => {
@@ -387,7 +419,11 @@ describe("WatchHub", () => {
     }
 
     it("sends the parts to one watcher of a stream at a time, with the position of each", () => {
-      const bench = benchWithGap(create(1, singleKey("a")), create(2, singleKey("b")), create(3, singleKey("c")));
+      const bench = benchWithGap(
+        create(1, singleKey("a")),
+        create(2, singleKey("b")),
+        create(3, singleKey("c")),
+      );
       const delivered: string[] = [];
       for (let reads = 0; reads < 10; reads += 1) {
         bench.readHistory(log, 2);
@@ -418,7 +454,10 @@ describe("WatchHub", () => {
         withPrevious: false,
         events: log.slice(5, 6),
       });
-      expect(bench.deliveredItems()).toEqual(["1/1: b@11 b@11 revision=10 next=11.5", "1/1:  revision=11 next=12"]);
+      expect(bench.deliveredItems()).toEqual([
+        "1/1: b@11 b@11 revision=10 next=11.5",
+        "1/1:  revision=11 next=12",
+      ]);
     });
 
     it("continues within a revision that the subscriber got in part from another fan-out", () => {
@@ -426,10 +465,17 @@ describe("WatchHub", () => {
       bench.open(1);
       bench.command(1, { ...create(1, singleKey("a"), 11), nextSub: 3, seen: revision(12) });
       expect(bench.deliveredItems()).toEqual(["1/created 1 next=11.3 revision=12"]);
-      expect(bench.hub.nextHistoryQuery()).toEqual({ from: eventPosition(11, 3), withPrevious: false, ...OF_A });
+      expect(bench.hub.nextHistoryQuery()).toEqual({
+        from: eventPosition(11, 3),
+        withPrevious: false,
+        ...OF_A,
+      });
       bench.readHistory(log, 100);
       bench.readHistory(log, 100);
-      expect(bench.deliveredItems()).toEqual(["1/1: a@11 a@11 revision=11 next=12", "1/1: a@12 revision=12 next=13"]);
+      expect(bench.deliveredItems()).toEqual([
+        "1/1: a@11 a@11 revision=11 next=12",
+        "1/1: a@12 revision=12 next=13",
+      ]);
     });
 
     it("ends a watcher if the revision is compacted before its last part", () => {

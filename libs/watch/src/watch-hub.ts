@@ -187,7 +187,9 @@ export class WatchHub {
   }
 
   #packedRangesOf(id: StreamId): readonly PackedRange[] {
-    return [...(this.#streams.get(id)?.watchers.values() ?? [])].flatMap(({ requestedRanges: requested }) => requested);
+    return [...(this.#streams.get(id)?.watchers.values() ?? [])].flatMap(
+      ({ requestedRanges: requested }) => requested,
+    );
   }
 
   /** The number of commands that the stream has carried out. */
@@ -451,7 +453,13 @@ export class WatchHub {
     if (spec.prevKv) this.#prevKvWatchers.add(watcher);
     if (watcher.sub > 0) stream.partialWatcher = watcher;
     const sub = nextSub === undefined ? {} : { nextSub };
-    this.#push(stream, { kind: "created", watcher: command.watcher, next, ...sub, revision: currentRevision });
+    this.#push(stream, {
+      kind: "created",
+      watcher: command.watcher,
+      next,
+      ...sub,
+      revision: currentRevision,
+    });
     if (next > currentRevision) return this.#synced.addAll(watcher.ranges, watcher);
     watcher.synced = false;
     this.#highestSeen = Math.max(this.#highestSeen, seen) as Revision;
@@ -488,7 +496,8 @@ export class WatchHub {
   /** Delivers one revision with several events. Watchers of a stream that get the same events share one item. */
   #deliverShared(watchers: readonly Watcher[], events: readonly WatchEvent[]): void {
     const { main } = events[0]!;
-    const desync = (group: ReplayGroup): void => group.watchers.forEach((watcher) => this.#desync(watcher, main));
+    const desync = (group: ReplayGroup): void =>
+      group.watchers.forEach((watcher) => this.#desync(watcher, main));
     const send = (group: ReplayGroup, part: ReplayPart): boolean => {
       const { stream } = group.first;
       if (stream.queue.isFull) desync(group);
@@ -544,17 +553,22 @@ export class WatchHub {
     }
     this.#catchUpDue.clear();
     const { replayEventsMax = Number.POSITIVE_INFINITY } = this.options;
-    while (this.#replayDue.size > 0 && this.#replayedEvents < replayEventsMax) this.#replayWindow(replayEventsMax);
+    while (this.#replayDue.size > 0 && this.#replayedEvents < replayEventsMax)
+      this.#replayWindow(replayEventsMax);
   }
 
   /** Replays a part of the window for the client that the scheduler picks, and for all other watchers whose position is in that part. */
   #replayWindow(eventsMax: number): void {
-    const waiting = [...this.#servableWatchers(this.#replayDue)].filter((watcher) => this.#isInWindow(watcher));
+    const waiting = [...this.#servableWatchers(this.#replayDue)].filter((watcher) =>
+      this.#isInWindow(watcher),
+    );
     this.#replayDue.clear();
     const from = this.#windowScheduler.choose(waiting)?.next;
     if (from === undefined) return;
     const { events, next } = this.#window.readFrom(from, this.#compactRevision, eventsMax);
-    const served = waiting.filter((watcher) => watcher.next >= from && (watcher.next < next || next > this.revision));
+    const served = waiting.filter(
+      (watcher) => watcher.next >= from && (watcher.next < next || next > this.revision),
+    );
     this.#replay(served, events, next);
     this.#windowScheduler.served(events.length);
     this.#replayedEvents += events.length + waiting.length;

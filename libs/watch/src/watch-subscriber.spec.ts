@@ -169,7 +169,11 @@ describe("WatchSubscriber", () => {
 });
 
 const KEYS = ["a", "b", "c"];
-const RANGES: readonly KeyRange[] = [EVERYTHING, singleKey("a"), { key: singleKey("b").key, rangeEnd: singleKey("c").key }];
+const RANGES: readonly KeyRange[] = [
+  EVERYTHING,
+  singleKey("a"),
+  { key: singleKey("b").key, rangeEnd: singleKey("c").key },
+];
 const step = fc.oneof(
   {
     weight: 6,

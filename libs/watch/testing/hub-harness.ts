@@ -147,7 +147,10 @@ export class HubHarness {
     const firstOmitted = remaining[eventsMax];
     if (firstOmitted !== undefined) {
       const completeRevisions = sub > 0 ? [] : events.filter((each) => each.main < firstOmitted.main);
-      next = completeRevisions.length > 0 ? eventPosition(firstOmitted.main) : eventPosition(firstOmitted.main, sub + events.length);
+      next =
+        completeRevisions.length > 0
+          ? eventPosition(firstOmitted.main)
+          : eventPosition(firstOmitted.main, sub + events.length);
       if (completeRevisions.length > 0) events = completeRevisions;
     }
     const isRequested = ({ key }: WatchEvent): boolean =>

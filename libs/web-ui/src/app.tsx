@@ -51,7 +51,9 @@ export function App(): VNode {
   const healthyAt = useRef(0);
   if (outage === undefined) healthyAt.current = overview.currentAt ?? 0;
   const name = overview.value?.cluster ?? location.host;
-  const condition: Condition = needsLogin ? { tone: "unknown", title: "Log in" } : describeCondition(overview);
+  const condition: Condition = needsLogin
+    ? { tone: "unknown", title: "Log in" }
+    : describeCondition(overview);
   useTabTitle(name, condition);
   return (
     <OutageContext.Provider value={outage && { ...outage, since: healthyAt.current }}>

@@ -51,7 +51,9 @@ export function reloadAll(): void {
 export function useLive<T>(source: Source<T>, inputs: readonly unknown[]): Live<T> {
   const anyOutage = useContext(OutageContext);
   const outage =
-    anyOutage && REQUIREMENTS.indexOf(anyOutage.lacks) <= REQUIREMENTS.indexOf(source.needs) ? anyOutage : undefined;
+    anyOutage && REQUIREMENTS.indexOf(anyOutage.lacks) <= REQUIREMENTS.indexOf(source.needs)
+      ? anyOutage
+      : undefined;
   const reload = useObservable(reloads);
   const needsLogin = useObservable(session.needsLogin);
   const state = useMemo<{ live: Live<T> }>(() => ({ live: {} }), inputs);

@@ -95,7 +95,9 @@ describe("a directory of a witness", () => {
   it("drops a request whose time has ended while it waited for its turn", async () => {
     const [directory, wait] = [newDirectory(), new AbortController()];
     const store = new DirectoryStore(directory);
-    const requests = [NEVER_ABORTED, wait.signal, NEVER_ABORTED].map((signal, at) => store.create(`${at}`, signal));
+    const requests = [NEVER_ABORTED, wait.signal, NEVER_ABORTED].map((signal, at) =>
+      store.create(`${at}`, signal),
+    );
     wait.abort();
     expect((await Promise.allSettled(requests)).map(({ status }) => status)).toEqual([
       "fulfilled",

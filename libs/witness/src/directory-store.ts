@@ -49,7 +49,11 @@ export class DirectoryStore implements WitnessStore {
       // The member that has renamed the file may have died before its own sync.
       await syncFileAndDirectory(directory, claims[0]!);
       const half = claims[0]!.split("-").slice(1).map(parseHexId);
-      return { kind: "claimed", half, claimedAt: Math.round((await stat(join(directory, claims[0]!))).ctimeMs) };
+      return {
+        kind: "claimed",
+        half,
+        claimedAt: Math.round((await stat(join(directory, claims[0]!))).ctimeMs),
+      };
     });
   }
 
@@ -109,7 +113,8 @@ export class DirectoryStore implements WitnessStore {
     );
     // Another group gets no more than all users. Bits are only added, because those of the group are also the mask of an ACL.
     const wantedMode = (hasGroup ? mode : (mode & 0o707) | ((mode & 0o007) << 3)) & modeMax;
-    if ((current.mode & wantedMode) !== wantedMode) await chmod(path, (current.mode & 0o777) | wantedMode).catch(() => undefined);
+    if ((current.mode & wantedMode) !== wantedMode)
+      await chmod(path, (current.mode & 0o777) | wantedMode).catch(() => undefined);
   }
 
   /** Runs one request at a time. A network share that hangs then blocks only one of the few threads that Node has for all files. */

@@ -57,7 +57,10 @@ class S3Store implements WitnessStore {
 
   async create(name: string, signal: AbortSignal): Promise<boolean> {
     const put = (key: string): Promise<unknown> =>
-      retryWhileThrottled(() => this.#put(key, encodeContent({ name }), { IfNoneMatch: "*" }, signal), signal);
+      retryWhileThrottled(
+        () => this.#put(key, encodeContent({ name }), { IfNoneMatch: "*" }, signal),
+        signal,
+      );
     await put(markerKey(name));
     return (await put(objectKey(name))) === "written";
   }
@@ -90,7 +93,12 @@ class S3Store implements WitnessStore {
         attempts += 1;
         const shouldTry = isFirst || attempts === 1 || (await isUnchanged());
         if (!shouldTry) return false;
-        return this.#put(objectKey(name), encodeContent({ name, half: half.map(hexId) }), { IfMatch }, signal);
+        return this.#put(
+          objectKey(name),
+          encodeContent({ name, half: half.map(hexId) }),
+          { IfMatch },
+          signal,
+        );
       };
       return retryWhileThrottled(attempt, signal);
     };
@@ -113,8 +121,12 @@ class S3Store implements WitnessStore {
     for (const key of [markerKey(name), objectKey(name)]) await this.#delete(key, signal);
     const { Bucket, Key: Prefix } = this.bucket.object(noteKeyPrefix(name));
     const list = new ListObjectsV2Command({ Bucket, Prefix });
-    const { Contents = [] } = await retryWhileThrottled(() => this.bucket.send(list, ATTEMPTS, signal), signal);
-    for (const { Key = "" } of Contents) await this.#delete(noteKeyPrefix(name) + Key.slice(Prefix.length), signal);
+    const { Contents = [] } = await retryWhileThrottled(
+      () => this.bucket.send(list, ATTEMPTS, signal),
+      signal,
+    );
+    for (const { Key = "" } of Contents)
+      await this.#delete(noteKeyPrefix(name) + Key.slice(Prefix.length), signal);
   }
 
   async readNote(name: string, member: bigint, signal: AbortSignal): Promise<string | undefined> {
@@ -122,7 +134,10 @@ class S3Store implements WitnessStore {
   }
 
   async writeNote(name: string, member: bigint, text: string, signal: AbortSignal): Promise<void> {
-    const outcome = await retryWhileThrottled(() => this.#put(noteKey(name, member), text, {}, signal), signal);
+    const outcome = await retryWhileThrottled(
+      () => this.#put(noteKey(name, member), text, {}, signal),
+      signal,
+    );
     if (outcome !== "written") throw new Error(`${this.bucket.location} answers a write with ${outcome}`);
     if (!(await this.#hasMarker(name, signal))) await this.#delete(noteKey(name, member), signal);
   }
@@ -175,7 +190,10 @@ class S3Store implements WitnessStore {
 
   async #delete(key: string, signal: AbortSignal): Promise<void> {
     const { bucket } = this;
-    await retryWhileThrottled(() => bucket.send(new DeleteObjectCommand(bucket.object(key)), ATTEMPTS, signal), signal);
+    await retryWhileThrottled(
+      () => bucket.send(new DeleteObjectCommand(bucket.object(key)), ATTEMPTS, signal),
+      signal,
+    );
   }
 
   async #hasMarker(name: string, signal: AbortSignal): Promise<boolean> {

@@ -115,7 +115,9 @@ async function race(name: string, contenders: readonly Contender[]): Promise<voi
       return contender.contend(name, halves);
     }),
   );
-  const namesWithoutAccess = contenders.filter((_, index) => results[index]!.isMissing).map((contender) => contender.name);
+  const namesWithoutAccess = contenders
+    .filter((_, index) => results[index]!.isMissing)
+    .map((contender) => contender.name);
   if (namesWithoutAccess.length > 0)
     throw new Error(
       `${namesWithoutAccess.join(", ")} can't see the objects of the leader. All voters must share the store`,

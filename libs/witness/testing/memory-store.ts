@@ -10,7 +10,8 @@ export class MemoryStore implements WitnessStore {
   /** @param runRemotely Runs the effect of a request at some time, or never, and may lose its response. */
   constructor(
     readonly objects = new Map<string, StoredObject>(),
-    private readonly runRemotely: <T>(effect: () => T, isRead?: true) => Promise<T> = async (effect) => effect(),
+    private readonly runRemotely: <T>(effect: () => T, isRead?: true) => Promise<T> = async (effect) =>
+      effect(),
   ) {
     this.#notes = NOTES.get(objects) ?? new Map<string, string>();
     NOTES.set(objects, this.#notes);

@@ -39,7 +39,9 @@ export async function startMockS3(quirks: S3Quirks = {}): Promise<MockS3> {
     const key = pathname.slice("/bucket/".length);
     if (method === "HEAD") return { status: 200 };
     if (key === "")
-      return listResponse([...keys.keys()].filter((storedKey) => storedKey.startsWith(searchParams.get("prefix")!)));
+      return listResponse(
+        [...keys.keys()].filter((storedKey) => storedKey.startsWith(searchParams.get("prefix")!)),
+      );
     const old = keys.get(key);
     if (method === "GET")
       return old === undefined

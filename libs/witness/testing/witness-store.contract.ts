@@ -44,7 +44,10 @@ export function describeWitnessStore(
       const half = [0xffff_ffff_ffff_ffffn, 2n];
       await storeA.create("object", NEVER_ABORTED);
       expect(await claimObject(storeA, "object", half, NEVER_ABORTED)).toEqual({ kind: "claimed", half });
-      expect(await claimObject(storeB, "object", [3n, 4n], NEVER_ABORTED)).toMatchObject({ kind: "claimed", half });
+      expect(await claimObject(storeB, "object", [3n, 4n], NEVER_ABORTED)).toMatchObject({
+        kind: "claimed",
+        half,
+      });
     });
 
     it("grants nothing for an object that is missing, and doesn't create it", async () => {
@@ -63,7 +66,10 @@ export function describeWitnessStore(
       await writeNote(storeA, "object", NOTE, NEVER_ABORTED);
       await writeNote(storeB, "object", second, NEVER_ABORTED);
       expect(await readNotes(storeB, "object", voters, NEVER_ABORTED)).toEqual([NOTE, second]);
-      expect(await claimObject(storeB, "object", [2n], NEVER_ABORTED)).toEqual({ kind: "claimed", half: [2n] });
+      expect(await claimObject(storeB, "object", [2n], NEVER_ABORTED)).toEqual({
+        kind: "claimed",
+        half: [2n],
+      });
       await writeNote(storeA, "object", later, NEVER_ABORTED);
       expect(await readNotes(storeB, "object", voters, NEVER_ABORTED)).toEqual([later, second]);
       expect(await storeA.read("object", NEVER_ABORTED)).toMatchObject({ kind: "claimed", half: [2n] });
@@ -98,7 +104,8 @@ export function describeWitnessStore(
       ];
       const members = ignored.map((_, index) => BigInt(index + 1));
       await storeA.create("object", NEVER_ABORTED);
-      for (const [index, text] of ignored.entries()) await storeA.writeNote("object", members[index]!, text, NEVER_ABORTED);
+      for (const [index, text] of ignored.entries())
+        await storeA.writeNote("object", members[index]!, text, NEVER_ABORTED);
       await storeA.writeNote("object", NOTE.member, NOTE_OF_FORMAT_1, NEVER_ABORTED);
       expect(await readNotes(storeB, "object", [...members, NOTE.member], NEVER_ABORTED)).toEqual([NOTE]);
     });

@@ -77,7 +77,11 @@ export class AgentMetrics {
       (gauges) => (gauges.lastSuccessAt === undefined ? undefined : gauges.lastSuccessAt / 1000),
     );
     gauge("quorate_backup_last_revision", "Revision of the last backup.", (gauges) => gauges.lastRevision);
-    gauge("quorate_backup_last_size_bytes", "Size of the last backup in the store.", (gauges) => gauges.lastBytes);
+    gauge(
+      "quorate_backup_last_size_bytes",
+      "Size of the last backup in the store.",
+      (gauges) => gauges.lastBytes,
+    );
     gauge("quorate_backup_kept", "Number of backups in the store.", ({ backups }) => backups);
     gauge("quorate_backup_continuous", "1 with --continuous, else 0.", ({ isContinuous }) =>
       Number(isContinuous),

@@ -112,7 +112,17 @@ export class BackupAgent {
     private readonly options: AgentOptions,
     private readonly dependencies: AgentDependencies,
   ) {
-    const { transport, subjects, clock, wall, logger, tracer, registry, store, randomHex: drawHex } = dependencies;
+    const {
+      transport,
+      subjects,
+      clock,
+      wall,
+      logger,
+      tracer,
+      registry,
+      store,
+      randomHex: drawHex,
+    } = dependencies;
     const { cluster, key, schedules, retention, lateAfterMs, bytesPerSecondMax, scratchDirectory } = options;
     this.#startedAt = wall.wallNow();
     this.#clockJumps = new ClockJumpDetector(dependencies);
@@ -297,8 +307,12 @@ export class BackupAgent {
     const { location, retryReason } = this.dependencies.store;
     const msSinceProgress = this.#continuous?.msSinceProgress ?? 0;
     const why =
-      retryReason ?? (msSinceProgress > SEGMENT_STUCK_MS ? `no progress for ${Math.floor(msSinceProgress / 1000)} s` : undefined);
-    if (this.#health.checkStall(why && `Cannot use ${location}: ${why}`)) this.#metrics.runs.failed.value += 1;
+      retryReason ??
+      (msSinceProgress > SEGMENT_STUCK_MS
+        ? `no progress for ${Math.floor(msSinceProgress / 1000)} s`
+        : undefined);
+    if (this.#health.checkStall(why && `Cannot use ${location}: ${why}`))
+      this.#metrics.runs.failed.value += 1;
   }
 
   #serve(): void {

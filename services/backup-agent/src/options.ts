@@ -115,10 +115,14 @@ export const parseAgentOptions = defineOptions({
     },
   },
   check: ({ fullSchedule, incrementalSchedule, verifySchedule, timeZone, ...others }) => [
-    ...Object.entries({ fullSchedule, incrementalSchedule, verifySchedule }).flatMap(([name, cronPattern]) => {
-      const fault = cronFault(cronPattern, timeZone);
-      return fault === undefined ? [] : [`${name} "${cronPattern}" in ${timeZone} is no schedule: ${fault}`];
-    }),
+    ...Object.entries({ fullSchedule, incrementalSchedule, verifySchedule }).flatMap(
+      ([name, cronPattern]) => {
+        const fault = cronFault(cronPattern, timeZone);
+        return fault === undefined
+          ? []
+          : [`${name} "${cronPattern}" in ${timeZone} is no schedule: ${fault}`];
+      },
+    ),
     ...(others.unencrypted && others.encryptionKeyFile !== undefined
       ? ["give either --encryption-key-file or --unencrypted"]
       : []),

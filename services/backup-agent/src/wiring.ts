@@ -12,7 +12,13 @@ import {
   s3FilesFromEnv,
 } from "@quorate/backup";
 import { watchCredentials } from "@quorate/credentials";
-import { brokerCheck, synchronousCheck, ProbeServer, probeServerOptions, ShutdownState } from "@quorate/http-server";
+import {
+  brokerCheck,
+  synchronousCheck,
+  ProbeServer,
+  probeServerOptions,
+  ShutdownState,
+} from "@quorate/http-server";
 import { parseClusterName } from "@quorate/protocol";
 import { loadEngine } from "@quorate/restore";
 import {

@@ -148,7 +148,8 @@ export class Gateway {
   #tokenSubscription: Subscription | undefined;
 
   constructor(options: GatewayOptions, dependencies: GatewayDependencies) {
-    const { subjects, clock, wallClock, tracer, randomId, randomLeaseId, randomTokenKey, audit } = dependencies;
+    const { subjects, clock, wallClock, tracer, randomId, randomLeaseId, randomTokenKey, audit } =
+      dependencies;
     const { electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
     this.#audit = audit;
     this.traces = new RequestTraces(options, tracer);
@@ -249,7 +250,15 @@ export class Gateway {
     const randomTransferId = (): number => Number(randomId() & BigInt(Number.MAX_SAFE_INTEGER));
     this.snapshots = new SnapshotApi(
       { directory: options.spoolDirectory },
-      { transport: dependencies.watchTransport, subjects, clock, queries, directory, tracker, randomTransferId },
+      {
+        transport: dependencies.watchTransport,
+        subjects,
+        clock,
+        queries,
+        directory,
+        tracker,
+        randomTransferId,
+      },
     );
     const readers = {
       linearizable,
@@ -383,7 +392,11 @@ function rethrow(error: unknown): never {
   throw error;
 }
 
-function createCallListener(activity: ActivityMeter, history: HistoryGuard, quotas: () => QuotaGuard): CallListener {
+function createCallListener(
+  activity: ActivityMeter,
+  history: HistoryGuard,
+  quotas: () => QuotaGuard,
+): CallListener {
   return {
     ended: (call, outcome) => {
       history.ended(call, outcome);
@@ -425,13 +438,22 @@ function newWatchApi(
     },
     reserve: (user, count, done) =>
       watchers.reserve(user, count, (quota) => {
-        if (quota !== undefined) guardTelemetry("metrics", () => refusals.add({ code: "quota-exceeded", quota }));
+        if (quota !== undefined)
+          guardTelemetry("metrics", () => refusals.add({ code: "quota-exceeded", quota }));
         done(quota);
       }),
   };
   return new WatchApi(
     // Fragments have the same size as in etcd.
     { ...options, fragmentBytes: options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES },
-    { ...dependencies, transport: dependencies.watchTransport, tracker, queries, answerAs: headerMemberId, newestSeen, quotas },
+    {
+      ...dependencies,
+      transport: dependencies.watchTransport,
+      tracker,
+      queries,
+      answerAs: headerMemberId,
+      newestSeen,
+      quotas,
+    },
   );
 }

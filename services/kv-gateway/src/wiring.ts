@@ -237,7 +237,10 @@ interface ServerDependencies extends GatewayEnvironment {
   readonly audit: GatewayAudit | undefined;
 }
 
-async function startServers(options: GatewayProcessOptions, dependencies: ServerDependencies): Promise<RunningGateway> {
+async function startServers(
+  options: GatewayProcessOptions,
+  dependencies: ServerDependencies,
+): Promise<RunningGateway> {
   const { gateway, transport, watchTransport, subjects, logger, audit } = dependencies;
   const failed = failureLog(logger);
   const stopNotice = new ShutdownState();
@@ -261,7 +264,8 @@ async function startServers(options: GatewayProcessOptions, dependencies: Server
   const methods = apiMethods(gateway, gateway.login, meters, audit?.requests);
   const messageBytesMax = options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
   using startupStack = new DisposableStack();
-  if (dependencies.tracksHomeMember === true) startupStack.use(new HomeMemberResolver(options, gateway, systemClock, logger));
+  if (dependencies.tracksHomeMember === true)
+    startupStack.use(new HomeMemberResolver(options, gateway, systemClock, logger));
   const queueGroupClients = new QueueGroupClients(systemClock);
   const { namedMetrics } = startupStack.use(
     await startInspection(options, { ...dependencies, registry, queueGroupClients }),
@@ -297,7 +301,10 @@ async function startServers(options: GatewayProcessOptions, dependencies: Server
       onBug: gateway.onBug,
       incompleteRequests: partialRequests,
       slowReaders,
-      largeRequests: largeRequestBytes === undefined ? undefined : new LargeRequests(largeRequestBytes, systemClock, memory),
+      largeRequests:
+        largeRequestBytes === undefined
+          ? undefined
+          : new LargeRequests(largeRequestBytes, systemClock, memory),
     },
   );
   const addresses = [

@@ -55,7 +55,11 @@ export class RecipeHarness {
     response: MessageType<Response>,
     context: Partial<CallContext> = {},
   ): TestCall<Response> {
-    const testCall: TestCall<Response> = { response: undefined, failure: undefined, abandon: () => call?.abandon() };
+    const testCall: TestCall<Response> = {
+      response: undefined,
+      failure: undefined,
+      abandon: () => call?.abandon(),
+    };
     const call = method(request.finish(), { ...NO_LIMITS, ...context }, (outcome: CallOutcome) => {
       if (outcome.kind === "ok") testCall.response = response.decode(Uint8Array.from(outcome.bytes));
       else testCall.failure = failureText(outcome);

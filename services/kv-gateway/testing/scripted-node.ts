@@ -153,7 +153,8 @@ export class ScriptedNode {
       respond(reply, scripted && encodeNodeResponse(scripted));
     });
     transport.subscribe(subjects.node(member, "status"), ({ reply }) => {
-      if (this.respondsToStatus) respond(reply, encodeNodeQueryResponse(this.status(), { metrics: this.metrics }));
+      if (this.respondsToStatus)
+        respond(reply, encodeNodeQueryResponse(this.status(), { metrics: this.metrics }));
     });
   }
 
@@ -175,7 +176,10 @@ export class ScriptedNode {
 
   #encodePart({ response, index, isSizeOnly }: ResponsePartRequest): Uint8Array {
     const largeResponse = this.largeResponses.get(response) ?? new Uint8Array(0);
-    const content = largeResponse.subarray(index * PART_BYTES, isSizeOnly === true ? 0 : (index + 1) * PART_BYTES);
+    const content = largeResponse.subarray(
+      index * PART_BYTES,
+      isSizeOnly === true ? 0 : (index + 1) * PART_BYTES,
+    );
     this.sentPartBytes += content.length;
     return encodeResponsePart({ totalBytes: largeResponse.length, content });
   }

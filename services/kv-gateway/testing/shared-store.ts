@@ -122,7 +122,10 @@ export class SharedStore {
 
 function watchEventOf({ kind, main, kv }: Event): WatchEvent {
   const { DELETE, PUT } = mvccpb.Event.EventType;
-  const bytes = mvccpb.Event.encode({ type: kind === "delete" ? DELETE : PUT, kv: toWireKeyValue(kv) }).finish();
+  const bytes = mvccpb.Event.encode({
+    type: kind === "delete" ? DELETE : PUT,
+    kv: toWireKeyValue(kv),
+  }).finish();
   return { kind, main, key: binaryString(kv.key), bytes, headBytes: bytes.length };
 }
 

@@ -80,7 +80,15 @@ export class TestHttpApi implements AsyncDisposable {
     );
     this.#server = new ClientPortServer(
       { messageBytesMax: BYTES_MAX / 2, headersMs },
-      { methods, clock: systemClock, meters, failed, limitReached, incompleteRequests: incomplete, http: this.#http.fullHandler },
+      {
+        methods,
+        clock: systemClock,
+        meters,
+        failed,
+        limitReached,
+        incompleteRequests: incomplete,
+        http: this.#http.fullHandler,
+      },
     );
   }
 

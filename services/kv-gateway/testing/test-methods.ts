@@ -6,7 +6,10 @@ import { CallMeters } from "../src/middleware/metrics/call-meters";
 import { apiMethods, type ApiMethods } from "../src/operations/methods";
 
 /** Lets every caller through without reading the users, for specs that are not about authentication. */
-export const NO_LOGIN = { isNeeded: () => false, watchableRanges: () => undefined } as unknown as Authenticator;
+export const NO_LOGIN = {
+  isNeeded: () => false,
+  watchableRanges: () => undefined,
+} as unknown as Authenticator;
 
 /** Returns the methods of a gateway, with meters that nobody reads. */
 export function testMethods(gateway: Gateway, login = NO_LOGIN): ApiMethods {

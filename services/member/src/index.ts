@@ -1,12 +1,23 @@
 export { localNatsUrl, NATS_PORTS } from "./broker/nats-port";
 export { isUsableUrl } from "./broker/peer-tracker";
 export { validityFinding } from "./check/certificates";
-export { gatewayCheckPlan, memberCheckPlan, nodeCheckPlan, serviceCheckPlan, type CheckPlan } from "./check/check-plan";
+export {
+  gatewayCheckPlan,
+  memberCheckPlan,
+  nodeCheckPlan,
+  serviceCheckPlan,
+  type CheckPlan,
+} from "./check/check-plan";
 export { checkClocks } from "./check/clocks";
 export { runChecks } from "./check/run-checks";
 export { SHIPPED_VERSIONS, oldProgramAdvice } from "./check/versions";
 export { fenceOffEtcd } from "./data-directory/etcd-fence";
-export { defaultDirectories, localCredentials, memberLogin, type MemberUser } from "./data-directory/member-login";
+export {
+  defaultDirectories,
+  localCredentials,
+  memberLogin,
+  type MemberUser,
+} from "./data-directory/member-login";
 export { parseBrokerName } from "./joining/broker-names";
 export { checkInitialMembers } from "./options/initial-member-check";
 export { goBoolean, goDurationMs } from "./options/go-values";

@@ -6,7 +6,12 @@ import { explainError } from "@quorate/options";
 import type { MemberId } from "@quorate/raft";
 import { NodeProcess, type StoppableService, type RunningNode } from "@quorate/raft-node";
 import { instanceId, startTracing, type Logger, type Tracer } from "@quorate/telemetry";
-import { ProcessExchange, type DirectConnections, type DirectLinkProvider, combineDirectLinks } from "@quorate/transport";
+import {
+  ProcessExchange,
+  type DirectConnections,
+  type DirectLinkProvider,
+  combineDirectLinks,
+} from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { startFanout } from "@quorate/watch-fanout";
 import { respondingMember, isWatchStream } from "@quorate/wire";
@@ -84,7 +89,9 @@ export class MemberProcess {
       try {
         work();
       } catch (error) {
-        this.#logger.warn(`cannot ${what}. The next start tries again`, { error: explainError(asError(error)) });
+        this.#logger.warn(`cannot ${what}. The next start tries again`, {
+          error: explainError(asError(error)),
+        });
       }
     };
     attempt("keep etcd from starting in the data directory", () => fenceOffEtcd(directory));
@@ -100,10 +107,13 @@ export class MemberProcess {
     const logger = this.#logger.child({ service: "raft-node" });
     const { memberId } = identity;
     // The responses of this process's fan-out stay in the process. Its watch events must stay too, or the responses would overtake them.
-    const isOwn = (subject: string): boolean => respondingMember(subject) === memberId || isWatchStream(subject);
+    const isOwn = (subject: string): boolean =>
+      respondingMember(subject) === memberId || isWatchStream(subject);
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.
     const exchange = new ProcessExchange({ isOwn }, { scheduler: nextTickScheduler });
-    const direct = createMemberDirectLink(this.options.directConnections, directHosts(this.options), { logger });
+    const direct = createMemberDirectLink(this.options.directConnections, directHosts(this.options), {
+      logger,
+    });
     this.#direct = direct;
     const directLink = combineDirectLinks(exchange, direct);
     const failed = (error: BrokerDeniedError): void => member.denied(error);
@@ -113,7 +123,8 @@ export class MemberProcess {
       directLink,
       lifecycleResult: { host, run },
       quarantined: host.quarantinedDirectories,
-      startDependents: (node) => this.#startClientServices(run, node, { tracer: tracing.tracer, directLink, failed }),
+      startDependents: (node) =>
+        this.#startClientServices(run, node, { tracer: tracing.tracer, directLink, failed }),
       ...(host.broker !== undefined && { broker: host.broker }),
     });
     return member;
@@ -197,7 +208,10 @@ export class MemberProcess {
       memberChecks: [...node.readiness.member, voteCheck(() => node.status()), node.diskCheck],
       memberLiveness: {
         checks: [node.threadCheck, synchronousCheck("own_broker", () => this.#host.broker?.fault)],
-        readPreconditions: [...node.readiness.member, synchronousCheck("idle", () => (node.isBusy() ? "busy" : undefined))],
+        readPreconditions: [
+          ...node.readiness.member,
+          synchronousCheck("idle", () => (node.isBusy() ? "busy" : undefined)),
+        ],
       },
     });
     stack.defer(() => gateway.stop());

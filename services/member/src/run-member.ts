@@ -13,7 +13,10 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   const parse = (): ParsedMemberOptions => parseOptionsOrExit(() => parseMemberOptions(argv, env));
   const parsed = parse();
   const { logFormat = parsed.options.logger === "zap" ? "json" : undefined } = parsed.options;
-  const logger = startLog(toLoggerOptions("quorate", { ...parsed.options, logFormat }), parsed.options.dataDir);
+  const logger = startLog(
+    toLoggerOptions("quorate", { ...parsed.options, logFormat }),
+    parsed.options.dataDir,
+  );
   enforceMemoryLimit(parsed.options.memoryLimit, logger);
   try {
     loadEngine(); // now, because it may have to be compiled, and a signal handler would have to wait for that

@@ -14,6 +14,10 @@ describe("quorate", () => {
     );
     expect(commands).toContainEqual(["member", "list"]);
     for (const words of commands)
-      expect(normalizeEtcdctlArgs(["--endpoints", "h:1", ...words])).toEqual([...words, "--endpoints", "h:1"]);
+      expect(normalizeEtcdctlArgs(["--endpoints", "h:1", ...words])).toEqual([
+        ...words,
+        "--endpoints",
+        "h:1",
+      ]);
   });
 });

@@ -48,11 +48,15 @@ export function runProgram(makeProgram: ProgramMaker, conventions: Conventions =
 /** Exits soon if the command has set its exit code. A connection to a hanging member must not keep the process alive. */
 function exitIfDone(): void {
   if (process.exitCode === undefined) return;
-  const flushAndExit = (): void => void process.stdout.write("", () => process.stderr.write("", () => process.exit()));
+  const flushAndExit = (): void =>
+    void process.stdout.write("", () => process.stderr.write("", () => process.exit()));
   setTimeout(flushAndExit, LINGER_MS).unref();
 }
 
-async function parseAndRun(makeProgram: ProgramMaker, { normalizeArgs, versionText }: Conventions): Promise<void> {
+async function parseAndRun(
+  makeProgram: ProgramMaker,
+  { normalizeArgs, versionText }: Conventions,
+): Promise<void> {
   const args = normalizeArgs(originalArgs());
   // Overwrite the process title if it may show a password, because other users of the machine can see the arguments of every process.
   if (args.some(mayHoldPassword)) {
@@ -94,7 +98,9 @@ async function describe(error: Error, printsStatusCode: boolean): Promise<string
     const hint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
     const text = `Error: ${printsStatusCode ? `${error.code}: ` : ""}${printable(error.message)}${hint}`;
     const flags = runningCommand?.opts<ConnectionFlags>() ?? {};
-    const advice = needsDiagnosis(error) ? await diagnoseTimeout(flags).catch(() => undefined) : adviceOn(error);
+    const advice = needsDiagnosis(error)
+      ? await diagnoseTimeout(flags).catch(() => undefined)
+      : adviceOn(error);
     return advice === undefined ? text : `${text}\n${printable(advice)}`;
   }
   if (error instanceof ClaimLostError) return `Error: ${printable(error.message)}`;

@@ -38,6 +38,8 @@ export function usageErrorText(text: string): string {
   const unknown = /^nknown command '([^']+)'/.exec(rest)?.[1] ?? "";
   const replacementHint = REPLACEMENT_HINTS[unknown]?.replaceAll("`quorate", `\`${commandName()}`);
   if (replacementHint === undefined) return `${[sentence, suggestion.trim()].join(" ").trim()}\n`;
-  const etcdctlHint = WORK_IN_ETCDCTL.includes(unknown) ? ` \`etcdctl ${unknown}\` works with Quorate, too.` : "";
+  const etcdctlHint = WORK_IN_ETCDCTL.includes(unknown)
+    ? ` \`etcdctl ${unknown}\` works with Quorate, too.`
+    : "";
   return `${sentence} ${replacementHint}${etcdctlHint}\n`;
 }

@@ -56,7 +56,9 @@ async function measure(directory: string, updates: number): Promise<void> {
   const work = new BackgroundWork(BACKGROUND_WORK_DEFAULTS, {
     state: { store, stateMachine, reload: () => undefined, queues: new QueueCensus() },
     encoder: new ResponseEncoder({ clusterId: 1n, memberId: 1n }),
-    reports: { tell: (report) => void (report.kind === "maintenance-answer" && responses.get(report.id)?.()) },
+    reports: {
+      tell: (report) => void (report.kind === "maintenance-answer" && responses.get(report.id)?.()),
+    },
     clock: systemClock,
     background,
     meters: new ThreadMeters(),

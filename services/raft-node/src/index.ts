@@ -8,7 +8,12 @@ export {
   parseStoreOptions,
   type ParsedNodeOptions,
 } from "./options";
-export { checkOmittedMembers, checkStartSettings, parseInitialMembers, requestedRoleOf } from "./start-settings";
+export {
+  checkOmittedMembers,
+  checkStartSettings,
+  parseInitialMembers,
+  requestedRoleOf,
+} from "./start-settings";
 export {
   restoreMembers,
   type RestoredMember,

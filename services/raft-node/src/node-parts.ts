@@ -26,7 +26,10 @@ export interface NodePart {
 }
 
 type KindsHandledBy<Part> = Part extends { readonly reports: infer Handlers } ? keyof Handlers : never;
-type UnhandledKinds<Parts extends readonly NodePart[]> = Exclude<NodeReport["kind"], KindsHandledBy<Parts[number]>>;
+type UnhandledKinds<Parts extends readonly NodePart[]> = Exclude<
+  NodeReport["kind"],
+  KindsHandledBy<Parts[number]>
+>;
 
 /** Lets the compiler name a kind of report for which none of the parts has a handler. */
 export type HandlingAllReports<Parts extends readonly NodePart[]> = [UnhandledKinds<Parts>] extends [never]

@@ -3,7 +3,13 @@ import { readdir } from "node:fs/promises";
 import { hexId, isDiskFull, asError, pause, systemClock } from "@quorate/base";
 import { synchronousCheck, ProbeServer, probeServerOptions, type HealthCheck } from "@quorate/http-server";
 import { markRetired, retirementText, type RetirementCause, type Run } from "@quorate/lifecycle";
-import { explainFence, type FenceMarker, readFence, writeFence, changeRecord } from "@quorate/member-directory";
+import {
+  explainFence,
+  type FenceMarker,
+  readFence,
+  writeFence,
+  changeRecord,
+} from "@quorate/member-directory";
 import { enforceMemoryLimit, tuneV8 } from "@quorate/memory";
 import { explainError } from "@quorate/options";
 import { DivergedError } from "@quorate/raft";
@@ -169,7 +175,8 @@ export class NodeProcess {
     return new ScaleIn(name, {
       status: () => node.status(),
       files: () => readdir(memberFiles),
-      replicas: account === undefined ? undefined : () => readReplicas(parsePodName(name).set, account, process.env),
+      replicas:
+        account === undefined ? undefined : () => readReplicas(parsePodName(name).set, account, process.env),
       remove: (request) => node.requestFromLeader({ kind: "leave", ...request }, 0),
       clock: systemClock,
       logger: this.dependencies.logger,
@@ -178,7 +185,8 @@ export class NodeProcess {
 
   /** The member's id for logs and fence markers. Corruption may be found before the id is known. */
   get #displayId(): string {
-    const ids = this.#resolvedOptions ?? this.dependencies.lifecycleResult?.run.identity ?? this.options.givenIds;
+    const ids =
+      this.#resolvedOptions ?? this.dependencies.lifecycleResult?.run.identity ?? this.options.givenIds;
     return ids === undefined ? "unknown" : hexId(ids.memberId);
   }
 

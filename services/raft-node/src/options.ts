@@ -363,10 +363,16 @@ function checkNames(options: OptionsOf<typeof NODE_OPTIONS>): string[] {
     ];
   const initialMembers = parseInitialMembers(initialCluster, cluster);
   if (
-    (["name", "id"] as const).some((key) => new Set(initialMembers.map((member) => member[key])).size < initialMembers.length)
+    (["name", "id"] as const).some(
+      (key) => new Set(initialMembers.map((member) => member[key])).size < initialMembers.length,
+    )
   )
     return ["--initial-cluster names a member or a peer URL twice"];
-  if (state === "new" && options.join !== true && !initialMembers.some((initialMember) => initialMember.name === name))
+  if (
+    state === "new" &&
+    options.join !== true &&
+    !initialMembers.some((initialMember) => initialMember.name === name)
+  )
     return [
       `--initial-cluster does not name ${name}, which is --name. To add it to a running cluster, use --join`,
     ];
@@ -403,7 +409,10 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Par
       ? undefined
       : { memberId: parseHexId(memberId), clusterId: parseHexId(clusterId!) };
   const state = mustJoin ? "join" : (parsed.initialClusterState ?? (givenIds ? "existing" : "new"));
-  const initialCluster = parseInitialMembers(parsed.initialCluster ?? (state === "new" ? [name] : []), cluster);
+  const initialCluster = parseInitialMembers(
+    parsed.initialCluster ?? (state === "new" ? [name] : []),
+    cluster,
+  );
   return {
     ...parsed,
     ...parseStoreOptions(parsed),

@@ -304,7 +304,8 @@ export class RaftNode {
         ...dependencies,
         raft,
         view,
-        isWorking: () => (this.isServing || this.#awaitsRecovery) && this.#applyFailureHandler.heldIndex === 0,
+        isWorking: () =>
+          (this.isServing || this.#awaitsRecovery) && this.#applyFailureHandler.heldIndex === 0,
         writtenAt: () => dependencies.timeline?.newestWrite.latest,
       },
     );
@@ -735,7 +736,10 @@ export class RaftNode {
       integrity: {
         currentReport: () => {
           const effects = this.#corruption.digest;
-          return { ...(effects === undefined ? {} : { effects }), ...this.#applyFailureHandler.integrityReport };
+          return {
+            ...(effects === undefined ? {} : { effects }),
+            ...this.#applyFailureHandler.integrityReport,
+          };
         },
         receiveReport: (from, incarnation, report) => {
           this.#corruption.receiveReport(from, incarnation, report);
@@ -839,7 +843,8 @@ export class RaftNode {
     if (this.#isLeaving) return;
     if (!this.#statusOpen) this.#server.openStatus();
     this.#statusOpen = true;
-    if (this.#serving || !this.#hasClusterState || this.#consensus.view().raft.repairUntil !== undefined) return;
+    if (this.#serving || !this.#hasClusterState || this.#consensus.view().raft.repairUntil !== undefined)
+      return;
     this.#serving = true;
     this.#parts.serve();
   }

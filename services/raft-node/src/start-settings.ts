@@ -93,7 +93,9 @@ export function checkOmittedMembers(
   initialMembers: readonly Pick<InitialMember, "name">[],
 ): string[] {
   if (without === undefined) return [];
-  const unknown = without.filter((name) => !initialMembers.some((initialMember) => initialMember.name === name));
+  const unknown = without.filter(
+    (name) => !initialMembers.some((initialMember) => initialMember.name === name),
+  );
   if (unknown.length > 0)
     return [`--initial-cluster-without: --initial-cluster does not name ${unknown.join(", ")}`];
   if (isMajority(initialMembers.length - new Set(without).size, initialMembers.length)) return [];
@@ -129,6 +131,10 @@ export function parseInitialMembers(parts: readonly string[], cluster: string): 
       const [name = "", id] = part.split("=");
       return { name, id: id === undefined ? initialMemberId([`${name}=${list}=`], cluster) : parseHexId(id) };
     });
-  const initialMembers = withUrls.length === 0 ? [] : withInitialMemberIds(parseInitialCluster(withUrls.join()), cluster);
-  return [...others, ...initialMembers].map((initialMember) => ({ ...initialMember, id: initialMember.id as MemberId }));
+  const initialMembers =
+    withUrls.length === 0 ? [] : withInitialMemberIds(parseInitialCluster(withUrls.join()), cluster);
+  return [...others, ...initialMembers].map((initialMember) => ({
+    ...initialMember,
+    id: initialMember.id as MemberId,
+  }));
 }

@@ -149,7 +149,10 @@ const READINESS_LIMITS = { lagEntriesMax: 1000, responseTimeoutMs: 1000 };
  * @throws {MemberAlreadyRunningError} another process is this member.
  * @throws {StartRefusedError} the other voters have begun another cluster.
  */
-export async function startNode(resolvedOptions: NodeOptions, environment: NodeEnvironment): Promise<RunningNode> {
+export async function startNode(
+  resolvedOptions: NodeOptions,
+  environment: NodeEnvironment,
+): Promise<RunningNode> {
   const { logger } = environment;
   let options = resolvedOptions;
   trimBallastAtStart(options, { logger });
@@ -180,7 +183,8 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
   const disk = stack.use(new DiskSpace(options.dataDir, systemClock));
   await disk.start();
   stack.use(await watchCredentials(options, s3Expiries));
-  const transferLeadership = async (): Promise<void> => lateBound.node?.transferLeadership(leadershipTransferMs(options));
+  const transferLeadership = async (): Promise<void> =>
+    lateBound.node?.transferLeadership(leadershipTransferMs(options));
   const status = (): NodeStatus | undefined => lateBound.node?.status();
   const connections = await connectAndLockId(options, stack, { ...environment, status, transferLeadership });
   const lineage = { ancestors: [], ...options.lineage, clusterId: options.clusterId };
@@ -188,7 +192,9 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
   if (isNew) changeRecord(options.dataDir, markActive);
   const awaitedMembers = (): string[] => {
     const { members } = lateBound.node?.membership ?? data.membership;
-    return lineage.origin === undefined ? [] : members.flatMap((member) => (hasEverStarted(member) ? [] : hexId(member.id)));
+    return lineage.origin === undefined
+      ? []
+      : members.flatMap((member) => (hasEverStarted(member) ? [] : hexId(member.id)));
   };
   const rivalMonitor = stack.use(
     new RivalClusterMonitor(
@@ -234,12 +240,19 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
     ),
   );
   const sources = stack.use(
-    new SourcesFile({ ...options, directory: environment.host.dataDirOption }, s3FilesFromEnv(process.env), systemClock),
+    new SourcesFile(
+      { ...options, directory: environment.host.dataDirOption },
+      s3FilesFromEnv(process.env),
+      systemClock,
+    ),
   );
   const voters = (): number | undefined =>
     precedesRecovery(lineage, node.membership) ? undefined : node.members().filter(hasVote).length;
   const expectedVoters = stack.use(
-    new ExpectedVoters({ ...lineage, directory: environment.host.dataDirOption }, { clock: systemClock, voters }),
+    new ExpectedVoters(
+      { ...lineage, directory: environment.host.dataDirOption },
+      { clock: systemClock, voters },
+    ),
   );
   const metrics = new MetricRegistry();
   const waits = waitHistograms();
@@ -252,7 +265,8 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
     recovery: () => ({
       command: rivalMonitor.quorumLoss && recoveryCommand(rivalMonitor.quorumLoss),
       split: rivalMonitor.otherCluster?.split,
-      missingVoters: expectedVoters.unmetVoterCount === undefined ? 0 : expectedVoters.unmetVoterCount - (voters() ?? 1),
+      missingVoters:
+        expectedVoters.unmetVoterCount === undefined ? 0 : expectedVoters.unmetVoterCount - (voters() ?? 1),
     }),
     peerProber,
     waits,
@@ -332,7 +346,10 @@ export async function startNode(resolvedOptions: NodeOptions, environment: NodeE
   });
 }
 
-function createFailoverHooks({ host, restart }: NodeEnvironment): NonNullable<RaftNodeDependencies["failover"]> {
+function createFailoverHooks({
+  host,
+  restart,
+}: NodeEnvironment): NonNullable<RaftNodeDependencies["failover"]> {
   return {
     randomClusterId: () => randomClusterId(true),
     record: () => host.record(),
@@ -387,7 +404,9 @@ function openTimeline(
 ): Required<Pick<RaftNodeDependencies, "historyAges" | "timeline">> {
   const { identity, incarnation } = data.start;
   const file = stack.use(new TimelineFile({ ...options, ...identity }, systemClock));
-  const store: TimelineStore = new TimelineStore(incarnation, (isNew) => file.scheduleSave(() => store, isNew));
+  const store: TimelineStore = new TimelineStore(incarnation, (isNew) =>
+    file.scheduleSave(() => store, isNew),
+  );
   store.add(file.read(data.position.revision));
   return {
     historyAges: revisionAges(store.spans, Date.now()),

@@ -1,4 +1,11 @@
-import { type Clock, EMPTY_BYTES, Mailbox, type Scheduler, type Timer, setAlignedInterval } from "@quorate/base";
+import {
+  type Clock,
+  EMPTY_BYTES,
+  Mailbox,
+  type Scheduler,
+  type Timer,
+  setAlignedInterval,
+} from "@quorate/base";
 import { FairScheduler } from "@quorate/fair";
 import type { NamedWatchers } from "@quorate/inspection";
 import { NO_PRESSURE, type ClientMemory, type MemoryPressure } from "@quorate/memory";
@@ -125,7 +132,10 @@ const EVENT_WINDOW_BYTES = 4 * 1024 * 1024;
 const PUBLISHER_LEASE_MS = 3000;
 /** The fixed cost of an application's request, in addition to its bytes. That is about the memory which it takes while it waits. */
 const REQUEST_COST = 1024;
-const APPLICATION_SCHEDULER_OPTIONS = { costPerTurn: 256 * REQUEST_COST, waitingCostMax: 16 * 1024 * REQUEST_COST };
+const APPLICATION_SCHEDULER_OPTIONS = {
+  costPerTurn: 256 * REQUEST_COST,
+  waitingCostMax: 16 * 1024 * REQUEST_COST,
+};
 /** The capacity of the mailbox: far more messages than arrive in one turn. Those of applications wait in the fair scheduler before they enter it. */
 const MAILBOX_CAPACITY = 1_000_000;
 const MESSAGES_PER_TURN_MAX = 1024;
@@ -157,7 +167,12 @@ export class Fanout {
     const runningClock = withoutPauses(clock, TICK_MS);
     const homeMember = dependencies.home?.id;
     const held = (): Map<string, number> => this.#actor.watchersByUser();
-    this.#quotas = new WatcherQuotas(options.source.toString(16), { transport, subjects, clock, countOpenWatchers: held });
+    this.#quotas = new WatcherQuotas(options.source.toString(16), {
+      transport,
+      subjects,
+      clock,
+      countOpenWatchers: held,
+    });
     const { deliveryTurnBytes = DELIVERY_TURN_BYTES } = options;
     this.#actor = new FanoutActor(
       {
@@ -419,7 +434,14 @@ export class Fanout {
     if (!isSendable(open.deliver) || hasWildcard(open.deliver))
       return this.#refuse(reply, "deliver must be a subject");
     const needsSingleMessage = !takesParts(message);
-    const request = { kind: "open", open, application, needsSingleMessage, reply, trace: this.#traceOf(message) } as const;
+    const request = {
+      kind: "open",
+      open,
+      application,
+      needsSingleMessage,
+      reply,
+      trace: this.#traceOf(message),
+    } as const;
     if (isPublic) this.#enqueueFairly(request, message);
     else this.#mailbox.tell(request);
   }

@@ -12,7 +12,13 @@ import { authenticateCaller, type TokenProvider } from "@quorate/tokens";
 import type { StreamFlow } from "@quorate/watch";
 import type { FeedPosition } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
-import { FAILURES, type FailureName, callerFromReplySubject, flowOfSender, type AuthStamp } from "@quorate/protocol";
+import {
+  FAILURES,
+  type FailureName,
+  callerFromReplySubject,
+  flowOfSender,
+  type AuthStamp,
+} from "@quorate/protocol";
 
 /** The sender of a watch that no gateway has checked. */
 export interface Application {
@@ -129,7 +135,8 @@ export class WatchPermissions {
    */
   flowOf({ token, service }: Application, reply: string): StreamFlow {
     const { tokens } = this;
-    const caller = this.#access.state.isEnabled && authenticateCaller({ access: this.#access, tokens }, token);
+    const caller =
+      this.#access.state.isEnabled && authenticateCaller({ access: this.#access, tokens }, token);
     return flowOfSender({
       caller: typeof caller === "object" ? caller : undefined,
       address: callerFromReplySubject(reply),

@@ -1,7 +1,13 @@
 import { randomBytes } from "node:crypto";
 import { systemClock, systemScheduler } from "@quorate/base";
 import { watchCredentials } from "@quorate/credentials";
-import { brokerCheck, synchronousCheck, ProbeServer, probeServerOptions, ShutdownState } from "@quorate/http-server";
+import {
+  brokerCheck,
+  synchronousCheck,
+  ProbeServer,
+  probeServerOptions,
+  ShutdownState,
+} from "@quorate/http-server";
 import type { StatusReports } from "@quorate/inspection";
 import type { ClusterIdentity } from "@quorate/lineage";
 import { memoryBudget, processMemory } from "@quorate/memory";
@@ -63,7 +69,9 @@ export async function startFanout(
       logger,
       ready: [
         brokerCheck(() => started.transport?.status ?? "disconnected"),
-        synchronousCheck("feed", () => (started.fanout?.isReceivingFeed === true ? undefined : "no node sends its feed")),
+        synchronousCheck("feed", () =>
+          started.fanout?.isReceivingFeed === true ? undefined : "no node sends its feed",
+        ),
         synchronousCheck("leader", () =>
           started.fanout?.isCutOff === true ? "it reaches no member that knows a leader" : undefined,
         ),

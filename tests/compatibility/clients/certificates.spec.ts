@@ -38,7 +38,11 @@ const has = (isThere: boolean): typeof it => (isThere ? it : it.skip);
 
   afterAll(() => members?.[Symbol.asyncDispose]());
 
-  function etcdctl(name: "client" | "revoked", url: string, ...args: readonly string[]): Promise<ProcessResult> {
+  function etcdctl(
+    name: "client" | "revoked",
+    url: string,
+    ...args: readonly string[]
+  ): Promise<ProcessResult> {
     const identity = ["--cacert", AUTHORITY, "--cert", testCertificate(name), "--key", testKey(name)];
     return run("etcdctl", [`--endpoints=${url}`, "--command-timeout=3s", ...identity, ...args], {
       environment: { ETCDCTL_API: "3" },

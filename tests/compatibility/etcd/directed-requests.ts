@@ -130,7 +130,9 @@ export const directedCases: readonly DirectedCase[] = [
       txn({
         success: [txnOp({ success: [putOp({ key, value })] }), txnOp({ failure: [putOp({ key, value })] })],
       }),
-      txn({ success: [txnOp({ success: [deleteOp(directory)] }), txnOp({ success: [putOp({ key, value })] })] }),
+      txn({
+        success: [txnOp({ success: [deleteOp(directory)] }), txnOp({ success: [putOp({ key, value })] })],
+      }),
       txn({ success: [deleteOp({ key, rangeEnd: latin1("\x00") }), putOp({ key, value })] }),
       txn({ success: [putOp({ key, value }), deleteOp({ key, rangeEnd: latin1("\x00") })] }),
       txn({ success: [putOp({ key, value }), deleteOp({ key: latin1("\x00"), rangeEnd: latin1("\x00") })] }),

@@ -58,7 +58,11 @@ export function checkLogsAgree(logs: readonly (readonly Change[])[]): void {
     const common = Math.min(first!.length, other.length);
     for (let index = 0; index < common; index += 1) {
       if (toReadableJson(changeFields(first![index]!)) !== toReadableJson(changeFields(other[index]!)))
-        reportViolation("two members have different histories", { at: index, one: first![index], other: other[index] });
+        reportViolation("two members have different histories", {
+          at: index,
+          one: first![index],
+          other: other[index],
+        });
     }
   }
 }
@@ -87,7 +91,9 @@ function checkLinearizability({ operations, logs, leases }: RecordedRun, limits:
   const loggedValues = new Set(logs[0]?.map(({ value }) => value));
   const likelyApplied = operations.filter(({ request, outcome }) => {
     const puts = stepsOf(request).filter((step) => step.kind === "put");
-    return outcome.kind !== "unknown" || puts.length === 0 || puts.some(({ value }) => loggedValues.has(value));
+    return (
+      outcome.kind !== "unknown" || puts.length === 0 || puts.some(({ value }) => loggedValues.has(value))
+    );
   });
   try {
     if (logs.length > 0 && likelyApplied.length < operations.length)

@@ -37,7 +37,11 @@ export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
     const { key, value } = chosen.write.request;
     const { revision } = chosen.write.outcome;
     const old: Version = { key, value, createRevision: revision, modRevision: revision, version: 1 };
-    return replaceOperation(operations, chosen.read, withResult(chosen.read, { kind: "range", kvs: [old] }, revision));
+    return replaceOperation(
+      operations,
+      chosen.read,
+      withResult(chosen.read, { kind: "range", kvs: [old] }, revision),
+    );
   },
 
   "a refused write that was read": (prng, { operations }) => {
@@ -70,7 +74,10 @@ export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
 export const REVISION_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
   "a write with the revision of another one": (prng, { operations }) => {
     const write = pick(prng, puts(operations));
-    return write && replaceOperation(operations, write, withResult(write, { kind: "put" }, write.outcome.revision + 1));
+    return (
+      write &&
+      replaceOperation(operations, write, withResult(write, { kind: "put" }, write.outcome.revision + 1))
+    );
   },
   "a version with a wrong count": (prng, { operations }) => {
     const read = pick(
@@ -102,7 +109,11 @@ export const REVISION_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
     );
     if (failedTxn === undefined || failedTxn.request.kind !== "txn") return undefined;
     const results = failedTxn.request.success.map((): StepResult => ({ kind: "put" }));
-    return replaceOperation(operations, failedTxn, withResult(failedTxn, { kind: "txn", succeeded: true, results }));
+    return replaceOperation(
+      operations,
+      failedTxn,
+      withResult(failedTxn, { kind: "txn", succeeded: true, results }),
+    );
   },
 };
 
@@ -190,7 +201,9 @@ function uncomparedGets(operations: readonly Operation[]): Get[] {
       .filter(({ target }) => target === "mod")
       .map(({ key, equals }) => `${key}@${equals}`),
   );
-  return gets(operations).filter((get) => !compared.has(`${get.request.key}@${versionReadBy(get)?.modRevision}`));
+  return gets(operations).filter(
+    (get) => !compared.has(`${get.request.key}@${versionReadBy(get)?.modRevision}`),
+  );
 }
 
 function observedPuts(operations: readonly Operation[]): { readonly write: Put; readonly read: Get }[] {

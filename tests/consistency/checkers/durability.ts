@@ -1,4 +1,12 @@
-import { executedSteps, isOk, mayChange, spanContains, stepsOf, type Operation, type Version } from "./history";
+import {
+  executedSteps,
+  isOk,
+  mayChange,
+  spanContains,
+  stepsOf,
+  type Operation,
+  type Version,
+} from "./history";
 import { toReadableJson, reportViolation } from "./violation";
 
 /**
@@ -32,9 +40,15 @@ export function checkDurable(
     if (current === undefined) {
       if (!leasedKeys.has(key) && !operations.some((other) => mayHaveDeleted(other, key, revision)))
         lost.push({ key, acknowledged: by });
-    } else if (current.modRevision < revision || (current.modRevision === revision && current.value !== value)) {
+    } else if (
+      current.modRevision < revision ||
+      (current.modRevision === revision && current.value !== value)
+    ) {
       lost.push({ key, acknowledged: by, found: current });
-    } else if (current.modRevision > revision && !operations.some((other) => mayHaveWritten(other, current))) {
+    } else if (
+      current.modRevision > revision &&
+      !operations.some((other) => mayHaveWritten(other, current))
+    ) {
       lost.push({ key, acknowledged: by, found: current, replacedBy: "nobody" });
     }
   }

@@ -175,7 +175,10 @@ export function stepsOf(request: StoreRequest): readonly TxnStep[] {
 }
 
 /** The executed steps of a request, each with its result. */
-export function executedSteps({ request, outcome }: OkOperation): readonly (readonly [TxnStep, StepResult])[] {
+export function executedSteps({
+  request,
+  outcome,
+}: OkOperation): readonly (readonly [TxnStep, StepResult])[] {
   const { result } = outcome;
   if (request.kind === "txn" && result.kind === "txn") {
     const steps = result.succeeded ? request.success : request.failure;

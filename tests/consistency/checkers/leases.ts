@@ -47,17 +47,26 @@ export function checkLeases(
     const { id, ttlMs, acknowledged, revokedAt } = lease;
     const details = { id, ttlMs, acknowledged, revokedAt };
     const leaseChanges = lease.keys.flatMap((key) => changes.get(key) ?? []);
-    const endRevisions = new Set(leaseChanges.filter(({ value }) => value === undefined).map(({ revision }) => revision));
+    const endRevisions = new Set(
+      leaseChanges.filter(({ value }) => value === undefined).map(({ revision }) => revision),
+    );
     const survivingKeys = lease.keys.filter((key) => changes.get(key)?.at(-1)?.value !== undefined);
-    if (survivingKeys.length > 0) reportViolation("keys were not deleted with their lease", { ...details, living: survivingKeys });
-    if (endRevisions.size > 1) reportViolation("a lease ended at more than one revision", { ...details, ends: [...endRevisions] });
+    if (survivingKeys.length > 0)
+      reportViolation("keys were not deleted with their lease", { ...details, living: survivingKeys });
+    if (endRevisions.size > 1)
+      reportViolation("a lease ended at more than one revision", { ...details, ends: [...endRevisions] });
     for (const revision of endRevisions) {
       const endedAt = appliedAt(revision);
       if (revokedAt <= endedAt) continue;
       expired += 1;
       for (const renewedAt of acknowledged) {
         if (endedAt < renewedAt + ttlMs)
-          reportViolation("keys were deleted before their lease expired", { ...details, revision, at: endedAt, since: renewedAt });
+          reportViolation("keys were deleted before their lease expired", {
+            ...details,
+            revision,
+            at: endedAt,
+            since: renewedAt,
+          });
       }
     }
   }

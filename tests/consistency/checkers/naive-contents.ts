@@ -21,7 +21,10 @@ export interface Effect {
 }
 
 /** Creates the new version for `effect`, which replaces `old`. */
-export type VersionFactory = (effect: Effect & { readonly value: string }, old: Version | undefined) => Version;
+export type VersionFactory = (
+  effect: Effect & { readonly value: string },
+  old: Version | undefined,
+) => Version;
 
 export interface Execution {
   readonly result: StoreResult;
@@ -72,7 +75,11 @@ export function endOfLease(contents: Contents, lease: string): Effect[] {
 }
 
 /** Applies `effects` to `contents`. */
-export function applyEffects(contents: Map<string, Version>, effects: readonly Effect[], stamp: VersionFactory): void {
+export function applyEffects(
+  contents: Map<string, Version>,
+  effects: readonly Effect[],
+  stamp: VersionFactory,
+): void {
   for (const effect of effects) {
     const { key, value } = effect;
     if (value === undefined) contents.delete(key);

@@ -50,7 +50,8 @@ export function randomHistory(
     callCount += 1;
     const request = randomRequest(prng, options.mix, options.keys, { name: `${client}:${callCount}`, seen });
     const recordOutcome = recorder.call(client, request);
-    const scheduleNextCall = (): void => schedule(now + randomInteger(prng, 0, 8), () => callNext(client, seen));
+    const scheduleNextCall = (): void =>
+      schedule(now + randomInteger(prng, 0, 8), () => callNext(client, seen));
     if (randomChance(prng, options.unknownChance)) {
       if (randomChance(prng, 0.6)) schedule(now + randomInteger(prng, 0, 80), () => executeRequest(request));
       const code = randomChance(prng, 0.2) ? "no answer" : "timeout";
@@ -75,7 +76,8 @@ export function randomHistory(
       });
     });
   };
-  for (let client = 0; client < options.clients; client += 1) schedule(client, () => callNext(client, new Map()));
+  for (let client = 0; client < options.clients; client += 1)
+    schedule(client, () => callNext(client, new Map()));
   for (let event = queue.shift(); event !== undefined; event = queue.shift()) {
     now = event.at;
     event.run();
@@ -93,6 +95,10 @@ export function replaceOperation(
 }
 
 /** Returns the same response with another result, and optionally another revision. */
-export function withResult(operation: OkOperation, result: StoreResult, revision = operation.outcome.revision) {
+export function withResult(
+  operation: OkOperation,
+  result: StoreResult,
+  revision = operation.outcome.revision,
+) {
   return { outcome: { kind: "ok", revision, result } } as const;
 }

@@ -116,7 +116,10 @@ class RevisionReplay {
       const { revision } = operation.outcome;
       const revisionMin = hasChanged(operation.outcome.result) ? FIRST_REVISION + 1 : FIRST_REVISION;
       if (revision > this.#lastRevision || revision < revisionMin)
-        reportViolation("an answer has a revision that the store never reached", { operation, last: this.#lastRevision });
+        reportViolation("an answer has a revision that the store never reached", {
+          operation,
+          last: this.#lastRevision,
+        });
     }
     for (let revision = FIRST_REVISION; revision <= this.#lastRevision; revision += 1) {
       if (revision > FIRST_REVISION) this.#replayRevision(revision);
@@ -130,7 +133,8 @@ class RevisionReplay {
   #replayRevision(revision: number): void {
     const changes = this.#revisions.get(revision) ?? [];
     const writes = this.#writesByRevision.get(revision) ?? [];
-    if (writes.length > 1) reportViolation("one revision was acknowledged to two writes", { revision, makers: writes });
+    if (writes.length > 1)
+      reportViolation("one revision was acknowledged to two writes", { revision, makers: writes });
     const [write] = writes;
     if (write !== undefined) this.#checkAcknowledged(write, changes);
     else this.#checkUnacknowledged(revision, changes);
@@ -145,7 +149,10 @@ class RevisionReplay {
     if (!sameEffects(effects, changes)) {
       const actualRevision = this.#revisionOf(operation);
       if (actualRevision !== undefined && actualRevision !== outcome.revision)
-        reportViolation("a write took effect at another revision than was acknowledged", { operation, elsewhere: actualRevision });
+        reportViolation("a write took effect at another revision than was acknowledged", {
+          operation,
+          elsewhere: actualRevision,
+        });
       reportViolation("an acknowledged write is missing", { operation, changes, expected: effects });
     }
     if (!sameResult(result, outcome.result, sameInAllFields))
@@ -165,11 +172,15 @@ class RevisionReplay {
       sameEffects(execute(this.#contents, operation.request, stamp).effects, changes);
     const write =
       put === undefined ? [...this.#unknown].find(fits) : this.#writers.get(writerKey(put.key, put.value!));
-    if (write === undefined) reportViolation("a revision has changes that nobody wrote", { revision, changes });
+    if (write === undefined)
+      reportViolation("a revision has changes that nobody wrote", { revision, changes });
     if (write.outcome.kind === "refused")
       reportViolation("a write that was refused took effect", { revision, maker: write });
     if (write.outcome.kind === "ok")
-      reportViolation("a write took effect at another revision than was acknowledged", { revision, maker: write });
+      reportViolation("a write took effect at another revision than was acknowledged", {
+        revision,
+        maker: write,
+      });
     if (!this.#unknown.has(write)) reportViolation("a write took effect twice", { revision, maker: write });
     if (!fits(write))
       reportViolation("a write took effect only in part, or although its conditions failed", {
@@ -185,7 +196,10 @@ class RevisionReplay {
     const { request, outcome } = operation;
     const { result, effects } = execute(this.#contents, request, versionFactoryAt(outcome.revision + 1));
     if (effects.length > 0)
-      reportViolation("the answer to a write says that it changed nothing, but it had to", { operation, effects });
+      reportViolation("the answer to a write says that it changed nothing, but it had to", {
+        operation,
+        effects,
+      });
     if (!sameResult(result, outcome.result, sameInAllFields))
       reportViolation("a read does not show the state at its revision", { operation, expected: result });
     this.#ordered.push({ operation, revision: outcome.revision, isChange: false });

@@ -132,7 +132,11 @@ function checkVersions(
 ): void {
   const { now, before } = expectedEvent;
   if (event.createRevision !== (now?.createRevision ?? 0) || event.version !== (now?.version ?? 0))
-    reportViolation("an event has a wrong create revision or version", { watcher: summarizeWatcher(record), event, should: expectedEvent });
+    reportViolation("an event has a wrong create revision or version", {
+      watcher: summarizeWatcher(record),
+      event,
+      should: expectedEvent,
+    });
   const { previous } = event;
   if (!record.prevKv && previous !== undefined)
     reportViolation("a previous version was not requested", { watcher: summarizeWatcher(record), event });

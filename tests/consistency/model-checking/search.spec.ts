@@ -3,11 +3,16 @@ import { repositoryRoot } from "../../harness/repository";
 import { BROKEN_ASSUMPTIONS, CASES } from "./cases";
 
 function search(name: string): string {
-  const hooks = ["./tests/dist/mutants/load-source.js", "./tests/dist/consistency/model-checking/open-fields.js"].flatMap(
-    (file) => ["--require", file],
-  );
+  const hooks = [
+    "./tests/dist/mutants/load-source.js",
+    "./tests/dist/consistency/model-checking/open-fields.js",
+  ].flatMap((file) => ["--require", file]);
   const options = { cwd: repositoryRoot, encoding: "utf8", timeout: 500_000 } as const;
-  const { stdout, stderr } = spawnSync(process.execPath, [...hooks, "tests/consistency/model-checking/search.ts", name], options);
+  const { stdout, stderr } = spawnSync(
+    process.execPath,
+    [...hooks, "tests/consistency/model-checking/search.ts", name],
+    options,
+  );
   return stdout + stderr;
 }
 

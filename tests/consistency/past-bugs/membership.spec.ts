@@ -34,7 +34,11 @@ function applied(before: Membership, ...wanted: readonly MembershipChange[]): Me
   }, before);
 }
 
-const three = applied(EMPTY_MEMBERSHIP, { kind: "found", clusterId: 0xcn, members: [1, 2, 3].map(clusterMember) });
+const three = applied(EMPTY_MEMBERSHIP, {
+  kind: "found",
+  clusterId: 0xcn,
+  members: [1, 2, 3].map(clusterMember),
+});
 
 describe("membership in the log", () => {
   it("etcd #7625: a new leader changes nothing before an entry of its own term is committed", () => {

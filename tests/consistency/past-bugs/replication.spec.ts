@@ -54,7 +54,9 @@ describe("replication", () => {
     const one = new LoneMember({ terms: [1, 1, 1, 1], commit: 2 });
     one.clear();
     one.receive(2, append(createLog([1, 1, 1, 2]), 3, 4, { term: 2, commit: 2 }));
-    expect(one.effectsOfKind("persist")).toMatchObject([{ truncateFrom: 4, entries: [{ term: 2, index: 4 }] }]);
+    expect(one.effectsOfKind("persist")).toMatchObject([
+      { truncateFrom: 4, entries: [{ term: 2, index: 4 }] },
+    ]);
     expect(one.status).toMatchObject({ last: { term: 2, index: 4 }, commit: 2 });
   });
 

@@ -1,6 +1,9 @@
 import type { Configuration, LogIndex } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
-import { MemorySnapshotStorage, MemoryStateDisks } from "../../../libs/storage/testing/memory-snapshot-storage";
+import {
+  MemorySnapshotStorage,
+  MemoryStateDisks,
+} from "../../../libs/storage/testing/memory-snapshot-storage";
 import { createLog } from "../../../libs/raft/testing/log-fixtures";
 import { logIndex, LoneMember, member, term } from "../../../libs/raft/testing/lone-member";
 import { linesWith, RaftScene } from "./raft-scenario";
@@ -25,7 +28,9 @@ describe("snapshots", () => {
     one.persist();
     one.receive(2, offer(9, 3));
     expect(one.effectsOfKind("discard-snapshot")).toEqual([]);
-    expect(one.effectsOfKind("install-snapshot")).toEqual([{ kind: "install-snapshot", transfer: 1, index: 5 }]);
+    expect(one.effectsOfKind("install-snapshot")).toEqual([
+      { kind: "install-snapshot", transfer: 1, index: 5 },
+    ]);
     one.step({ kind: "snapshot-installed", index: logIndex(5) });
     expect(one.status).toMatchObject({ applied: 5, isStateIntact: true });
     one.receive(2, offer(9, 4)); // now the newer one may come
@@ -40,7 +45,9 @@ describe("snapshots", () => {
     expect(one.effectsOfKind("install-snapshot")).toEqual([]);
     expect(one.effectsOfKind("persist").filter(({ restart }) => restart !== undefined)).toEqual([]);
     one.step({ kind: "snapshot-staged", transfer: 2 });
-    expect(one.effectsOfKind("install-snapshot")).toEqual([{ kind: "install-snapshot", transfer: 2, index: 9 }]);
+    expect(one.effectsOfKind("install-snapshot")).toEqual([
+      { kind: "install-snapshot", transfer: 2, index: 9 },
+    ]);
   });
 
   it.each(["before the log begins behind it", "afterwards"] as const)(
@@ -91,7 +98,9 @@ describe("snapshots", () => {
     });
     expect(one.effectsOfKind("apply")).toEqual([]);
     one.step({ kind: "snapshot-installed", index: logIndex(5) });
-    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([6]);
+    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([
+      6,
+    ]);
   });
 
   it("nats-server #7556: a member with a corrupt state asks for a snapshot, and doesn't lead before it has one", () => {

@@ -55,7 +55,12 @@ class LogBench {
     const log = MemoryLogStorage.open(this.disk);
     const anchor = lookUpAnchor(SlottedAnchor.open(this.anchorDisk), log);
     const position = { index: 0, term: 0 } as AppliedPosition; // nothing was applied
-    const decision = decideStart("here", { start: log.start, anchor, position, membership: EMPTY_MEMBERSHIP });
+    const decision = decideStart("here", {
+      start: log.start,
+      anchor,
+      position,
+      membership: EMPTY_MEMBERSHIP,
+    });
     this.#actor = this.#begin(log, decision.repairTarget);
     return { ...decision, last: log.last.at.index };
   }
@@ -74,7 +79,12 @@ class LogBench {
       },
     );
     const { hardState } = storage.start;
-    actor.receive({ kind: "begin", incarnation: storage.start.incarnation, hardState, repairTarget: promised });
+    actor.receive({
+      kind: "begin",
+      incarnation: storage.start.incarnation,
+      hardState,
+      repairTarget: promised,
+    });
     return actor;
   }
 }
@@ -154,14 +164,19 @@ describe("the log on disk", () => {
     const empty = MemoryLogStorage.create(new MemoryLogDisk(), { identity, configuration: THREE });
     const anchor = lookUpAnchor(SlottedAnchor.open(bench.anchorDisk), empty);
     const position = { index: 0, term: 0 } as AppliedPosition;
-    const decision = decideStart("here", { start: empty.start, anchor, position, membership: EMPTY_MEMBERSHIP });
+    const decision = decideStart("here", {
+      start: empty.start,
+      anchor,
+      position,
+      membership: EMPTY_MEMBERSHIP,
+    });
     expect(decision.repairTarget).toMatchObject({ at: { index: 5 } });
     // A log that once had an anchor is refused without it.
     const none = { record: undefined, corruptSlots: 0, inLog: undefined };
     const start = { ...empty.start, anchored: true };
-    expect(() => decideStart("here", { start, anchor: none, position, membership: EMPTY_MEMBERSHIP })).toThrow(
-      /anchor/,
-    );
+    expect(() =>
+      decideStart("here", { start, anchor: none, position, membership: EMPTY_MEMBERSHIP }),
+    ).toThrow(/anchor/);
   });
 });
 

@@ -57,7 +57,10 @@ describe("watches", () => {
     expect(bench.deliveredItems()).toEqual([]);
     expect(bench.nextHistoryRevision()).toBe(11);
     bench.history(11, 15, [event("a", 12), event("b", 13)]);
-    expect(bench.deliveredItems()).toEqual(["1/1: a@12 revision=14 next=13", "1/1: a@15 revision=15 next=16"]);
+    expect(bench.deliveredItems()).toEqual([
+      "1/1: a@12 revision=14 next=13",
+      "1/1: a@15 revision=15 next=16",
+    ]);
   });
 
   it("etcd #15271: watchers get no event twice after a snapshot", () => {
@@ -107,7 +110,10 @@ describe("watches", () => {
   it("etcd #17529: all watchers of a slowly read stream get all events", () => {
     const bench = new HubHarness(0, { deliveriesMax: 1, windowBytesMax: 40 });
     bench.open(1);
-    bench.command(1, ...[1, 2, 3].map((number) => create(number, number === 3 ? EVERYTHING : singleKey("a"))));
+    bench.command(
+      1,
+      ...[1, 2, 3].map((number) => create(number, number === 3 ? EVERYTHING : singleKey("a"))),
+    );
     const log = Array.from({ length: 30 }, (_, at) => event(at % 2 === 0 ? "a" : "b", at + 1));
     const got = new Map([1, 2, 3].map((number) => [number, [] as string[]]));
     let acknowledged = 0;

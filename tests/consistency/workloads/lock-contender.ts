@@ -71,6 +71,8 @@ export function countViolations(log: readonly Change[], { value }: LockNames): s
   );
   return counts.flatMap(({ count, token }, index) => [
     ...(count === index + 1 ? [] : [`count ${count} stands at ${index + 1}: an update was lost`]),
-    ...(token >= (counts[index - 1]?.token ?? 0) ? [] : [`token ${token} came after ${counts[index - 1]?.token}`]),
+    ...(token >= (counts[index - 1]?.token ?? 0)
+      ? []
+      : [`token ${token} came after ${counts[index - 1]?.token}`]),
   ]);
 }

@@ -167,7 +167,8 @@ export class QueueLoad {
     let jobsStarted = 0;
     const handler = async (job: Job): Promise<void> => {
       const number = Number(job.text);
-      jobsStarted += 1; if (jobsStarted % DEPLOYED_EVERY === 0) deployment.abort();
+      jobsStarted += 1;
+      if (jobsStarted % DEPLOYED_EVERY === 0) deployment.abort();
       this.#checkToken(number, job.fencingToken);
       if ("pause" in queue) this.#pauseAwareTokens.push(job.fencingToken);
       const failures = Number(this.#failed.has(number));

@@ -47,7 +47,9 @@ function pairRequest(prng: Prng, key: string, other: string, name: string, seen:
   return {
     kind: "txn",
     compare: [
-      lastRead === undefined ? { target: "create", key, equals: 0 } : { target: "value", key, equals: lastRead.value },
+      lastRead === undefined
+        ? { target: "create", key, equals: 0 }
+        : { target: "value", key, equals: lastRead.value },
     ],
     success: [
       { kind: "put", key: other, value: `${name}+` },

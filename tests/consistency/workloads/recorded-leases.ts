@@ -107,10 +107,20 @@ export class RecordedLeases {
   }
 
   /** @returns Whether the lease may still exist. */
-  async #attach(clientNumber: number, store: StoreClient, lease: RecordedLease, keys: number): Promise<boolean> {
+  async #attach(
+    clientNumber: number,
+    store: StoreClient,
+    lease: RecordedLease,
+    keys: number,
+  ): Promise<boolean> {
     for (let index = 0; index < keys; index += 1) {
       const key = `${LEASE_PREFIX}${lease.id}/${index}`;
-      const request = { kind: "put", key, value: `${clientNumber}:${lease.id}:${index}`, lease: lease.id } as const;
+      const request = {
+        kind: "put",
+        key,
+        value: `${clientNumber}:${lease.id}:${index}`,
+        lease: lease.id,
+      } as const;
       lease.keys.push(key);
       const recordOutcome = this.dependencies.recorder.call(clientNumber, request);
       const { outcome } = recordOutcome(await store.call(request));
@@ -130,7 +140,8 @@ export class RecordedLeases {
       const responses = await this.#attempt(() => client.leaseKeepAlive([{ ID }]), []);
       const [response] = responses ?? [];
       if (response === undefined) continue;
-      if (Number(response.TTL) === 0) return this.#checkMayHaveEnded(lease, "a renewal was told that it is gone");
+      if (Number(response.TTL) === 0)
+        return this.#checkMayHaveEnded(lease, "a renewal was told that it is gone");
       lease.acknowledged.push(calledAt);
     }
   }

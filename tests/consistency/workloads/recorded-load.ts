@@ -45,7 +45,9 @@ export class RecordedLoad {
   ) {
     this.#keys = Array.from({ length: options.keys }, (_, index) => `${options.prefix}${index}`);
     const { clients, firstClient } = options;
-    this.#clients = Array.from({ length: clients }, (_, index) => this.#run(firstClient + index, this.#storeForClient(index)));
+    this.#clients = Array.from({ length: clients }, (_, index) =>
+      this.#run(firstClient + index, this.#storeForClient(index)),
+    );
   }
 
   /** @throws {NotInTimeError} The store does not answer, or is not empty. */
@@ -59,7 +61,10 @@ export class RecordedLoad {
   ): Promise<RecordedLoad> {
     const { prefix, firstClient } = options;
     await eventually(`an empty store under ${prefix}`, { withinMs: 20_000 }, async () => {
-      const recordOutcome = dependencies.recorder.call(firstClient, { kind: "range", ...everythingUnder(prefix) });
+      const recordOutcome = dependencies.recorder.call(firstClient, {
+        kind: "range",
+        ...everythingUnder(prefix),
+      });
       const operation = recordOutcome(
         await dependencies.stores[0]!.call({ kind: "range", ...everythingUnder(prefix) }),
       );

@@ -49,7 +49,10 @@ export class ExtraClients implements AsyncDisposable {
     const { machines } = this.installation;
     await Promise.all(machines.map((machine) => this.#startEtcdClient(machine)));
     for (let index = 0; index < LIBRARY_CLIENTS; index += 1)
-      await Promise.all([this.#startLibraryClient(machines[index % machines.length]!), pause(CLIENT_STAGGER_MS)]);
+      await Promise.all([
+        this.#startLibraryClient(machines[index % machines.length]!),
+        pause(CLIENT_STAGGER_MS),
+      ]);
     const parts = this.progress.flatMap((progress) => progress.parts);
     checkNone("new clients have never worked", await this.application.stalledParts(parts));
   }

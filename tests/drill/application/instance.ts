@@ -111,7 +111,9 @@ export class Instance {
         event.new.modRevision < event.old.modRevision
       )
         continue;
-      const [before, after] = [event.old, event.new].map(({ value }) => (JSON.parse(value) as LockedCounter).token);
+      const [before, after] = [event.old, event.new].map(
+        ({ value }) => (JSON.parse(value) as LockedCounter).token,
+      );
       if (after! < before!) this.violations.push(`lock: the fencing token ${after} wrote after ${before}`);
     }
   }

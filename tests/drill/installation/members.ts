@@ -52,7 +52,8 @@ export class Members extends Installation {
 
   #topologyFlags({ site }: Machine): string[] {
     const initialMembers = this.machines.filter((machine) => machine.site === "west");
-    if (site === "east") return ["--site=east", "--standby", `--join=${initialMembers.map(peerUrlOf).join()}`];
+    if (site === "east")
+      return ["--site=east", "--standby", `--join=${initialMembers.map(peerUrlOf).join()}`];
     return [
       `--initial-cluster=${initialMembers.map((initialMember) => `${initialMember.name}=${peerUrlOf(initialMember)}`).join()}`,
       ...(this.topology === "standby" ? ["--site=west"] : []),

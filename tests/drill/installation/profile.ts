@@ -120,7 +120,8 @@ export class Profile {
     generations: readonly number[],
   ): Promise<void> {
     const users = kinds.map(
-      (kind) => `--${kind}s=${generations.map((generation) => `g${generation}${kind === "node" ? "=*" : ""}`).join()}`,
+      (kind) =>
+        `--${kind}s=${generations.map((generation) => `g${generation}${kind === "node" ? "=*" : ""}`).join()}`,
     );
     const args = ["broker-config", `--cluster=${cluster}`, `--out=${this.path("broker")}`, ...users];
     await succeed(nodeExecutable, [serviceMain("quorate"), ...args]);

@@ -64,7 +64,8 @@ export class Services extends Installation {
    * @returns The path of the file.
    */
   #writeBrokerConfig({ name, ip }: Machine): string {
-    const file = (fileName: string): string => JSON.stringify(this.profile.certificates.memberFile(name, fileName));
+    const file = (fileName: string): string =>
+      JSON.stringify(this.profile.certificates.memberFile(name, fileName));
     const tls = (certificate: string, ca: string): string =>
       `tls { cert_file: ${file(`${certificate}.crt`)}, key_file: ${file(`${certificate}.key`)}, ca_file: ${file(ca)}, verify: true, timeout: 5 }`;
     const routes = this.machines.map((other) => `"nats://${other.ip}:${ROUTE_PORT}"`).join();

@@ -124,7 +124,9 @@ export class Unit {
     const lines = this.log.slice(this.#logOffset);
     this.#logOffset += lines.length;
     return [
-      ...this.#process.unrequestedExits.splice(0).map((code) => `${this.name} exited with ${code ?? "a signal"}`),
+      ...this.#process.unrequestedExits
+        .splice(0)
+        .map((code) => `${this.name} exited with ${code ?? "a signal"}`),
       ...(lines.match(SURVIVED_BUG) ?? []).map((line) => `${this.name} logged ${line}`),
     ];
   }

@@ -23,7 +23,10 @@ describe("users of the client library and the command line", () => {
     });
 
   /** Reaches the cluster at its client address. */
-  const quorate = (args: readonly string[], environment: Record<string, string> = {}): Promise<ProcessResult> =>
+  const quorate = (
+    args: readonly string[],
+    environment: Record<string, string> = {},
+  ): Promise<ProcessResult> =>
     run(nodeExecutable, [serviceMain("quorate"), ...args, "--endpoints", members.planOf("m1").address], {
       environment,
       timeoutMs: 30_000,

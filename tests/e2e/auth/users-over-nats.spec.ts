@@ -39,7 +39,9 @@ async function servicesApart(): Promise<Deployment> {
   };
 }
 
-async function memberWithBroker(flags: readonly string[] = []): Promise<Omit<Deployment, "brokerCredentials">> {
+async function memberWithBroker(
+  flags: readonly string[] = [],
+): Promise<Omit<Deployment, "brokerCredentials">> {
   const members = await MemberCluster.plan({ members: 1, flags: ["--event-subjects", "on", ...flags] });
   members.start("m1");
   const { address, natsUrl: brokerUrl } = members.planOf("m1");

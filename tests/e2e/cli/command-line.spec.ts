@@ -57,7 +57,9 @@ describe("the command line on a cluster", () => {
   }
 
   function start(...args: readonly string[]): RunningCommand {
-    return new RunningCommand(spawn(nodeExecutable, argumentsOf(args), { stdio: ["ignore", "pipe", "pipe"] }));
+    return new RunningCommand(
+      spawn(nodeExecutable, argumentsOf(args), { stdio: ["ignore", "pipe", "pipe"] }),
+    );
   }
 
   function untilInLine(name: string, count: number): Promise<unknown> {
@@ -345,9 +347,13 @@ describe("the command behind a link", () => {
     await using directory = await temporaryDirectory("linked");
     const [clientPort, brokerPort] = await freePorts(2);
     const dev = (...words: string[]) =>
-      run(join(repositoryRoot, "node_modules/.bin/quorate"), ["dev", ...words, "--data-dir", directory.path], {
-        timeoutMs: 3 * WITHIN_MS,
-      });
+      run(
+        join(repositoryRoot, "node_modules/.bin/quorate"),
+        ["dev", ...words, "--data-dir", directory.path],
+        {
+          timeoutMs: 3 * WITHIN_MS,
+        },
+      );
     const address = ["--client-urls", `http://127.0.0.1:${clientPort}`, "--broker-port", `${brokerPort}`];
     const started = await dev("--members", "1", "--detach", ...address);
     const stopped = await dev("stop");

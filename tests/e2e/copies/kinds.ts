@@ -230,7 +230,10 @@ async function leasesOf(server: Server, digit: string): Promise<unknown> {
   return await Promise.all(
     ids.map(async (ID) => {
       type LeaseResponse = { readonly grantedTTL: string; readonly keys?: string[] };
-      const { grantedTTL, keys = [] } = await server.call<LeaseResponse>("lease/timetolive", { ID, keys: true });
+      const { grantedTTL, keys = [] } = await server.call<LeaseResponse>("lease/timetolive", {
+        ID,
+        keys: true,
+      });
       return [ID, grantedTTL, keys.sort()];
     }),
   );

@@ -5,7 +5,13 @@ import { metaRowKind } from "@quorate/state-machine";
 import { StateChunks } from "@quorate/state-source";
 import { BrokerConnection } from "../../../services/quorate/src/admin/backup/broker-connection";
 
-const CHUNKS = { since: 0, bytesPerSecondMax: 2 ** 30, windowChunks: 4, retryAfterMs: 2000, giveUpMs: 20_000 };
+const CHUNKS = {
+  since: 0,
+  bytesPerSecondMax: 2 ** 30,
+  windowChunks: 4,
+  retryAfterMs: 2000,
+  giveUpMs: 20_000,
+};
 
 /** The rows of a member as text, by their column, or by their name if they are in `meta`. */
 export type Rows = ReadonlyMap<string, readonly string[]>;

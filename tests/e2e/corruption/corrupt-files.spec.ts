@@ -19,7 +19,12 @@ type Victim = "leader" | "follower";
 const repairs = /repair mode: the log lost entries/;
 
 /** Corruption from which a member of three recovers by itself, and its log message. */
-const healed: readonly (readonly [what: string, victim: Victim, hurt: Corruption, says: RegExp | undefined])[] = [
+const healed: readonly (readonly [
+  what: string,
+  victim: Victim,
+  hurt: Corruption,
+  says: RegExp | undefined,
+])[] = [
   ["a bit of its log", "follower", corruptData.logWalFlip, repairs],
   ["a bit of its log", "leader", corruptData.logWalFlip, /write-ahead log is corrupt/],
   ["a bit near the end of its log", "leader", corruptData.logWalFlipNearEnd, /write-ahead log/],

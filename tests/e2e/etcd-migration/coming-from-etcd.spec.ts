@@ -126,7 +126,8 @@ whereEtcdIsInstalled("a cluster that etcd has left", () => {
   beforeAll(async () => {
     members = await MemberCluster.plan({ members: 3, flags: ["--snapshot-count", "400"] });
     etcd = new EtcdMembers(members);
-    for (const name of members.initialMembers) clients.set(name, new EtcdClient({ address: addressOf(name) }));
+    for (const name of members.initialMembers)
+      clients.set(name, new EtcdClient({ address: addressOf(name) }));
   });
 
   afterAll(async () => {

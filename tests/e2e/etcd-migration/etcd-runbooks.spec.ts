@@ -31,7 +31,9 @@ function etcdctl(members: MemberCluster, name: string, ...args: string[]): Promi
 async function namesAt(members: MemberCluster, name: string): Promise<string[]> {
   const rows = (await etcdctl(members, name, "member", "list")).trim().split("\n");
   return rows
-    .map((row) => members.initialMembers.find((one) => row.includes(`${members.planOf(one).peerUrl},`)) ?? row)
+    .map(
+      (row) => members.initialMembers.find((one) => row.includes(`${members.planOf(one).peerUrl},`)) ?? row,
+    )
     .sort();
 }
 

@@ -24,7 +24,8 @@ const tool = (
   name: string,
   words: readonly string[],
   environment: Record<string, string> = {},
-): Promise<ProcessResult> => run(nodeExecutable, [path(name), ...words], { timeoutMs: WITHIN_MS, environment });
+): Promise<ProcessResult> =>
+  run(nodeExecutable, [path(name), ...words], { timeoutMs: WITHIN_MS, environment });
 const etcdutl = (...words: readonly string[]): Promise<ProcessResult> => tool("etcdutl", words);
 const etcdctl = (...words: readonly string[]): Promise<ProcessResult> =>
   tool("etcdctl", ["--cacert", path("ca.crt"), `--cert=${path("client.crt")}`, ...words], {

@@ -179,7 +179,9 @@ describe.each(Object.entries(CALLERS))("with everything on, over %s", (protocol,
   it("the member still serves, has met no bug, and has recorded no call twice", async () => {
     const { members, operator } = scenario;
     await operator.write("m1");
-    expect(await operator.httpGet("m1", "/metrics")).toContain("\nquorate_gateway_audit_entries_lost_total 0\n");
+    expect(await operator.httpGet("m1", "/metrics")).toContain(
+      "\nquorate_gateway_audit_entries_lost_total 0\n",
+    );
     expect(await members.stop("m1")).toBe("SIGTERM");
     const lines = members.plans.flatMap(({ name }) => members.logOf(name).split("\n"));
     expect(lines.filter((line) => line.includes("has met a bug"))).toEqual([]);

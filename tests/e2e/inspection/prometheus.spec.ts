@@ -74,7 +74,10 @@ function suite(): void {
       "other-release.yaml": CHART_RULES.replaceAll(RELEASE.Name, "other"),
     };
     for (const [name, text] of Object.entries(rules))
-      writeFileSync(join(scene.directory, name), text.replace(/^ +for: .*\n/gm, "").replaceAll("[5m]", "[15s]"));
+      writeFileSync(
+        join(scene.directory, name),
+        text.replace(/^ +for: .*\n/gm, "").replaceAll("[5m]", "[15s]"),
+      );
     const members = scene.cluster.initialMembers.map((instance) => ({
       targets: [scene.address(instance)],
       labels: { instance, ...OF_THE_OPERATOR },

@@ -7,7 +7,12 @@ import { QuorateCluster } from "../../harness/quorate-cluster";
 import { Compactor } from "../../consistency/workloads/kubernetes/compactor";
 import { ObjectStore, toStoredObject, prefixEnd } from "../../consistency/workloads/kubernetes/object-store";
 import { WatchCache } from "../../consistency/workloads/kubernetes/watch-cache";
-import { generationOf, manifest, write, type ApiServer } from "../../consistency/workloads/kubernetes/writers";
+import {
+  generationOf,
+  manifest,
+  write,
+  type ApiServer,
+} from "../../consistency/workloads/kubernetes/writers";
 
 const PREFIXES = ["/registry/pods/", "/registry/configmaps/", "/registry/leases/"] as const;
 const OBJECTS = [3000, 1500, 500] as const;

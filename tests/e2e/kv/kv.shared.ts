@@ -196,7 +196,10 @@ describe("the key-value service of a cluster", () => {
     });
 
     it("refuses an unknown content type", async () => {
-      const response = await caller.request(subject("put"), { data: bytes("<put/>"), contentType: "text/xml" });
+      const response = await caller.request(subject("put"), {
+        data: bytes("<put/>"),
+        contentType: "text/xml",
+      });
 
       expect(response.errorCode).toBe(3);
       expect(response.errorText).toContain("text/xml");

@@ -24,7 +24,8 @@ const dataDir = (): string => members.planOf("m1").dataDir;
 const path = (name: string): string => join(dataDir(), "..", name);
 const node = (...words: readonly string[]): Promise<ProcessResult> =>
   run(nodeExecutable, words, { timeoutMs: 60_000 });
-const quorate = (...words: readonly string[]): Promise<ProcessResult> => node(serviceMain("quorate"), ...words);
+const quorate = (...words: readonly string[]): Promise<ProcessResult> =>
+  node(serviceMain("quorate"), ...words);
 const put = async (): Promise<number> => Number((await client.put({ key })).header?.revision);
 
 /** Returns the revision of the first response, which needs no leader. */

@@ -136,7 +136,10 @@ describe("the leases of a cluster", () => {
     const gone = await caller.json(subject("keepalive"), { ID: "4711" });
     expect(gone.body).not.toHaveProperty("TTL");
     const again = await caller.json(subject("revoke"), { ID: "4711" });
-    expect(again.response).toMatchObject({ errorCode: 5, errorText: "etcdserver: requested lease not found" });
+    expect(again.response).toMatchObject({
+      errorCode: 5,
+      errorText: "etcdserver: requested lease not found",
+    });
   });
 
   it("are renewed in large numbers over one gRPC stream", async () => {

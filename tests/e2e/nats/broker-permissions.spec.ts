@@ -184,7 +184,9 @@ describe("a cluster on a broker with permissions", () => {
       ["--initial-cluster", "imposter=a9", "--initial-cluster-state", "new"],
       "node-n2",
     );
-    await eventually("it to end", { withinMs: WITHIN_MS }, () => imposter.unrequestedExits.includes(BROKER_DENIED));
+    await eventually("it to end", { withinMs: WITHIN_MS }, () =>
+      imposter.unrequestedExits.includes(BROKER_DENIED),
+    );
     await imposter.kill();
     expect(cluster.logOf("imposter")).toContain(
       "The broker does not let this process publish to q.c.ext.peer.a9.0.0, q.c.raft.a9.0",

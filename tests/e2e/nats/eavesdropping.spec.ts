@@ -100,7 +100,9 @@ describe("a client of the broker without a secret", () => {
       exitCode: 0,
     });
     expect(await overheard(cluster.brokerUrl, cluster.name)).toEqual([]);
-    expect(await quorate("backup", "now", "--target", join(directory.path, "backups"), ...place)).toMatchObject({
+    expect(
+      await quorate("backup", "now", "--target", join(directory.path, "backups"), ...place),
+    ).toMatchObject({
       exitCode: 0,
     });
     const nats = await connect({ servers: cluster.brokerUrl });

@@ -27,7 +27,15 @@ describe("a member with --nats-clients and a memory limit", () => {
 
   /** Does what the manual says: runs the command, and copies its directory over the member's. */
   async function admit(clients: string): Promise<void> {
-    const args = ["broker-config", "--cluster", "any", "--out", directory.path, "--clients", `plain,${clients}`];
+    const args = [
+      "broker-config",
+      "--cluster",
+      "any",
+      "--out",
+      directory.path,
+      "--clients",
+      `plain,${clients}`,
+    ];
     const { exitCode, stderr } = await run(nodeExecutable, [serviceMain("quorate"), ...args], {
       timeoutMs: WITHIN_MS,
     });

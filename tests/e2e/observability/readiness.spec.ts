@@ -41,7 +41,14 @@ describe("the probes of real processes", () => {
 
   function startNode(name: string): Promise<void> {
     return start("raft-node", name, [
-      ...["--member-id", name.replace("n", "a"), "--cluster-id", "c1", "--data-dir", join(directory.path, name)],
+      ...[
+        "--member-id",
+        name.replace("n", "a"),
+        "--cluster-id",
+        "c1",
+        "--data-dir",
+        join(directory.path, name),
+      ],
       ...["--initial-cluster", INITIAL_MEMBERS, "--initial-cluster-state", "new", "--ballast-bytes", "0"],
     ]);
   }

@@ -63,7 +63,10 @@ describe("a member that one client floods", () => {
   it.each(FLOOD_PROTOCOLS)("with requests over %s serves another client", async (way) => {
     const { address, natsUrl } = members.planOf("m1");
     let isOver = false;
-    const responses = flood({ protocol: way, address, natsUrl, cluster: members.name, callers: CALLERS }, () => isOver);
+    const responses = flood(
+      { protocol: way, address, natsUrl, cluster: members.name, callers: CALLERS },
+      () => isOver,
+    );
     await makesProgress();
     isOver = true;
     expect(await responses).toBeGreaterThan(CALLERS);

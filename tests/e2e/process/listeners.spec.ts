@@ -56,30 +56,33 @@ function defaults(local: Localize): Launch {
  * the member listens at the peer URL, and the broker has one more for the member's relay.
  */
 const CLOSED = ["client: ", "metrics: metrics", "peer: ", "other of the member: ", "other of the broker: "];
-const SETUPS: readonly (readonly [string, (local: Localize, directory: string) => Launch, readonly string[]])[] =
+const SETUPS: readonly (readonly [
+  string,
+  (local: Localize, directory: string) => Launch,
+  readonly string[],
+])[] = [
+  ["kubeadm's flags", kubeadm(), [...CLOSED, "client: ", "applications: "]],
+  ["the chart's settings", chart, [...CLOSED, "applications: "]],
+  ["the variables of the unit's example", unit, [...CLOSED, "applications: "]],
   [
-    ["kubeadm's flags", kubeadm(), [...CLOSED, "client: ", "applications: "]],
-    ["the chart's settings", chart, [...CLOSED, "applications: "]],
-    ["the variables of the unit's example", unit, [...CLOSED, "applications: "]],
+    "--listen-nats-url off",
+    kubeadm("--listen-nats-url=off"),
+    [...CLOSED, "client: ", "other of the broker: "],
+  ],
+  [
+    "a plain --listen-nats-url, which is INSECURE",
+    kubeadm("--listen-nats-url=nats://127.0.0.1:2382"),
+    [...CLOSED, "client: ", "applications: key by nats, broker", "other of the broker: "],
+  ],
+  [
+    "the package's settings, which are as open as etcd's",
+    defaults,
     [
-      "--listen-nats-url off",
-      kubeadm("--listen-nats-url=off"),
-      [...CLOSED, "client: ", "other of the broker: "],
+      ...["client: key by grpc, key by json, metrics", "peer: broker", "applications: key by nats, broker"],
+      ...["other of the member: ", "other of the broker: "],
     ],
-    [
-      "a plain --listen-nats-url, which is INSECURE",
-      kubeadm("--listen-nats-url=nats://127.0.0.1:2382"),
-      [...CLOSED, "client: ", "applications: key by nats, broker", "other of the broker: "],
-    ],
-    [
-      "the package's settings, which are as open as etcd's",
-      defaults,
-      [
-        ...["client: key by grpc, key by json, metrics", "peer: broker", "applications: key by nats, broker"],
-        ...["other of the member: ", "other of the broker: "],
-      ],
-    ],
-  ];
+  ],
+];
 
 (process.platform === "linux" ? describe : describe.skip)("the sockets of a member", () => {
   it.each(SETUPS)(

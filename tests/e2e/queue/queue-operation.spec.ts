@@ -61,7 +61,10 @@ describe("a queue in operation", () => {
     for (const [state, count] of Object.entries({ waiting: 1, delayed: 1, running: 0, dead: 1 }))
       expect(metrics).toContain(`quorate_queue_jobs{queue="shop/mails",state="${state}"} ${count}\n`);
     const problems = async (): Promise<string[]> => {
-      const response = await fetch(`http://${address}/v3/inspection/overview`, { method: "POST", body: "{}" });
+      const response = await fetch(`http://${address}/v3/inspection/overview`, {
+        method: "POST",
+        body: "{}",
+      });
       const overview = JSON.parse(((await response.json()) as { json: string }).json) as Overview;
       return findProblems(overview).flatMap(({ subject, text }) => (subject === "queue" ? text : []));
     };

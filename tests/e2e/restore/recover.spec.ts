@@ -106,7 +106,8 @@ describe("quorate recover", () => {
         const { members = [] } = await ask(cluster, "m1", "cluster/member/list", {}, token);
         return members.filter(({ isLearner }) => isLearner !== true).length === 3;
       });
-      for (const name of cluster.initialMembers) expect(existsSync(join(directory(name), "former-1"))).toBe(false);
+      for (const name of cluster.initialMembers)
+        expect(existsSync(join(directory(name), "former-1"))).toBe(false);
     },
     240_000,
   );
@@ -207,7 +208,9 @@ describe("quorate recover", () => {
       await cluster.stop("m1");
       await eventually("a write", WITHIN, async () => (await ask(cluster, "m2", "kv/put", KEY)).header);
       await ask(cluster, "m3", "kv/range", KEY);
-      expect(await quorate("backup", "now", "--data-dir", directory("m2"), "--target", backups)).toMatchObject({
+      expect(
+        await quorate("backup", "now", "--data-dir", directory("m2"), "--target", backups),
+      ).toMatchObject({
         exitCode: 0,
       });
       const words = ["recover", "--data-dir", directory("m1"), "--from", backups];

@@ -71,7 +71,11 @@ describe("a fan-out that is cut off from the leader", () => {
         "raft-node",
         name,
         broker,
-        ...[`--member-id=${name.replace("n", "a")}`, "--cluster-id=c1", `--data-dir=${join(directory, name)}`],
+        ...[
+          `--member-id=${name.replace("n", "a")}`,
+          "--cluster-id=c1",
+          `--data-dir=${join(directory, name)}`,
+        ],
         ...["--initial-cluster=n1=a1,n2=a2,n3=a3", "--initial-cluster-state=new"],
         ...["--ballast-bytes=0", "--direct-connections=off"],
       );

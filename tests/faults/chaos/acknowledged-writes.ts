@@ -96,8 +96,19 @@ export async function runAcknowledgedWrites(
     `${Math.round(seconds)} s, ${problems.length} violations`;
   if (problems.length === 0) return { kind: "kept", text: figures };
   const shown = problems.slice(0, VIOLATIONS_SHOWN_MAX);
-  const evidenceDirectory = saveFailureEvidence({ cluster, run: undefined, journal, problems, command: options.command });
-  const text = [figures, ...shown, `Everything is kept in ${evidenceDirectory}`, `Again: ${options.command}`].join("\n");
+  const evidenceDirectory = saveFailureEvidence({
+    cluster,
+    run: undefined,
+    journal,
+    problems,
+    command: options.command,
+  });
+  const text = [
+    figures,
+    ...shown,
+    `Everything is kept in ${evidenceDirectory}`,
+    `Again: ${options.command}`,
+  ].join("\n");
   return { kind: "broken", text };
 }
 

@@ -30,7 +30,9 @@ export function saveFailureEvidence(failure: {
   });
   writeFileSync(join(directory, "journal.txt"), `${journal.join("\n")}\n`);
   const check =
-    run === undefined ? "" : `node tests/dist/consistency/checkers/check-history.js ${directory}/history.jsonl\n`;
+    run === undefined
+      ? ""
+      : `node tests/dist/consistency/checkers/check-history.js ${directory}/history.jsonl\n`;
   writeFileSync(join(directory, "README.txt"), `${problems.join("\n")}\n\n${command}\n${check}`);
   if (run !== undefined) writeFileSync(join(directory, "history.jsonl"), serializeHistory(run));
   return directory;

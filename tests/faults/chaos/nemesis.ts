@@ -20,7 +20,8 @@ export interface Nemesis {
 }
 
 /** The processes that a fault hits. */
-export type FaultTarget = "one" | "leader" | "minority" | "majority" | "all" | "broker" | "gateway" | "fanout";
+export type FaultTarget =
+  "one" | "leader" | "minority" | "majority" | "all" | "broker" | "gateway" | "fanout";
 
 const LEADER_WITHIN_MS = 5000;
 
@@ -34,7 +35,10 @@ export async function leaderOrAnyMember({ cluster, prng }: NemesisContext): Prom
 }
 
 /** Chooses the processes for a fault at random, and returns their names. */
-export async function chooseVictims(context: NemesisContext, target: FaultTarget): Promise<readonly string[]> {
+export async function chooseVictims(
+  context: NemesisContext,
+  target: FaultTarget,
+): Promise<readonly string[]> {
   const { cluster, prng } = context;
   const members = shuffled(prng, cluster.members);
   const minority = Math.max(1, Math.floor((members.length - 1) / 2));
@@ -61,6 +65,7 @@ export async function chooseVictims(context: NemesisContext, target: FaultTarget
 export function shuffled<T>(prng: Prng, items: readonly T[]): T[] {
   const remaining = [...items];
   const result: T[] = [];
-  while (remaining.length > 0) result.push(...remaining.splice(remaining.indexOf(randomPick(prng, remaining)), 1));
+  while (remaining.length > 0)
+    result.push(...remaining.splice(remaining.indexOf(randomPick(prng, remaining)), 1));
   return result;
 }

@@ -116,8 +116,16 @@ export async function runAndCheckRound<Name>(
   await using cluster = subject.cluster;
   await subject.ready?.().catch((cause: unknown) => {
     const problems = [describeError(cause)];
-    const evidenceDirectory = saveFailureEvidence({ cluster, run: undefined, journal, problems, command: options.command });
-    throw new Error(`The cluster did not become ready. Everything is kept in ${evidenceDirectory}`, { cause });
+    const evidenceDirectory = saveFailureEvidence({
+      cluster,
+      run: undefined,
+      journal,
+      problems,
+      command: options.command,
+    });
+    throw new Error(`The cluster did not become ready. Everything is kept in ${evidenceDirectory}`, {
+      cause,
+    });
   });
   record("the cluster runs");
   const title = `chaos ${options.workloads.join(" ")}`;
@@ -152,7 +160,8 @@ export async function runAndCheckRound<Name>(
       ...options.workloads.filter((name) => name === "list-append"),
     ];
     const skippedCheckers = needed.filter((name) => !verdicts.some(({ checker }) => checker === name));
-    if (skippedCheckers.length > 0) throw new NotCheckedError(`the records had nothing for ${skippedCheckers.join(", ")}`);
+    if (skippedCheckers.length > 0)
+      throw new NotCheckedError(`the records had nothing for ${skippedCheckers.join(", ")}`);
     const unchecked = verdicts.find(({ kind }) => kind === "not checked");
     if (unchecked !== undefined) throw new NotCheckedError(`${unchecked.checker}: ${unchecked.text}`);
     const effort = checkRoundEffort(options, run, {
@@ -169,8 +178,16 @@ export async function runAndCheckRound<Name>(
   }
   const kind = problems.length > 0 ? "broken" : "not checked";
   if (whyNotChecked !== undefined) problems.push(whyNotChecked);
-  const evidenceDirectory = saveFailureEvidence({ cluster, run, journal, problems, command: options.command });
-  const text = [...problems, `Everything is kept in ${evidenceDirectory}`, `Again: ${options.command}`].join("\n");
+  const evidenceDirectory = saveFailureEvidence({
+    cluster,
+    run,
+    journal,
+    problems,
+    command: options.command,
+  });
+  const text = [...problems, `Everything is kept in ${evidenceDirectory}`, `Again: ${options.command}`].join(
+    "\n",
+  );
   return { kind, text, ...roundStatistics(run, faultCounts) };
 }
 

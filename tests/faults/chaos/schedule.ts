@@ -49,7 +49,8 @@ export async function runSchedule(
     performance.now() < until || (options.isSequential === true && pendingFaults.length > 0);
     period += 1
   ) {
-    const chosen = options.isSequential === true ? pendingFaults.splice(0, 1) : chooseFaults(context, options.faults);
+    const chosen =
+      options.isSequential === true ? pendingFaults.splice(0, 1) : chooseFaults(context, options.faults);
     const faultMs = randomInteger(prng, FAULT_MS_MIN, options.faultMsMax);
     if (chosen.length === 0) {
       events.onProgress(`period ${period}: nothing for ${faultMs} ms`);

@@ -45,7 +45,12 @@ const FAULTS: Readonly<Record<string, (sites: Sites) => Promise<void>>> = {
   },
 };
 
-async function play(seed: number, network: TestNetwork, cluster: SupervisedMembers, { loads, onProgress: note }: RoundContext) {
+async function play(
+  seed: number,
+  network: TestNetwork,
+  cluster: SupervisedMembers,
+  { loads, onProgress: note }: RoundContext,
+) {
   const prng = seededPrng(seed);
   for (const [name, start] of shuffled(prng, Object.entries(FAULTS))) {
     const leader = await leaderOf(cluster, WITHIN_MS);

@@ -28,8 +28,9 @@ async function main(settings: InsideSettings): Promise<void> {
   console.log("clients run");
   await new Promise((resolve) => process.once("SIGTERM", resolve));
   await running.abandon();
-  process.stdout.write(serializeHistory({ ...EMPTY_RUN, title: "inside", operations: recorder.operations }), () =>
-    process.exit(0),
+  process.stdout.write(
+    serializeHistory({ ...EMPTY_RUN, title: "inside", operations: recorder.operations }),
+    () => process.exit(0),
   );
 }
 

@@ -188,7 +188,9 @@ export class Trial implements AsyncDisposable {
   #expectNoneSince(what: string, since: number): void {
     const responded = this.#operations.filter((one) => isOk(one) && one.calledAt >= since);
     if (responded.length > 0)
-      throw new Error(`${responded.length} calls were answered while ${what}: ${JSON.stringify(responded[0])}`);
+      throw new Error(
+        `${responded.length} calls were answered while ${what}: ${JSON.stringify(responded[0])}`,
+      );
   }
 
   get #operations(): readonly Operation[] {

@@ -66,7 +66,8 @@ describeWithPreloading("a cluster of three whose disks fail", () => {
     await eventually("a majority to end, and every member whose write failed", { withinMs }, () => {
       const running = cluster.members.filter((name) => endings(name).length === ends.get(name));
       return (
-        running.length < 2 && running.every((name) => injectedFaultCount(diskOf(cluster, name)) === faults.get(name))
+        running.length < 2 &&
+        running.every((name) => injectedFaultCount(diskOf(cluster, name)) === faults.get(name))
       );
     });
     const acknowledged = load.acknowledged.length;

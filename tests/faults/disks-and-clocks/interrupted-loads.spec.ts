@@ -5,7 +5,13 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 import { inheritedEnvironment, killAndWait, succeed } from "../../harness/child-process";
-import { diskFaultsEnvironment, startRecordingSyncs, release, stallSyncs, recordedSyncs } from "../../harness/disk-faults";
+import {
+  diskFaultsEnvironment,
+  startRecordingSyncs,
+  release,
+  stallSyncs,
+  recordedSyncs,
+} from "../../harness/disk-faults";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";

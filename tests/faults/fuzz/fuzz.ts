@@ -24,7 +24,12 @@ const { status } = spawnSync(
   nodeExecutable,
   [
     join(repositoryRoot, "node_modules", "jest", "bin", "jest.js"),
-    ...["--config", join(repositoryRoot, "tests", "jest.config.cjs"), "--selectProjects", "tests/faults/fuzz"],
+    ...[
+      "--config",
+      join(repositoryRoot, "tests", "jest.config.cjs"),
+      "--selectProjects",
+      "tests/faults/fuzz",
+    ],
     // The tests of decoders are named after what these promise.
     ...["-t", "promises"],
   ],

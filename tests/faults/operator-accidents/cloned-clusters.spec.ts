@@ -70,7 +70,8 @@ describe("a copy of a whole cluster", () => {
       await cluster.untilLogged("m4", "no leader has confirmed the new address");
       await cluster.kill("m4");
 
-      for (const [at, copy] of copies.entries()) members.start(copy, "--moved-from", members.planOf(THREE[at]!).peerUrl);
+      for (const [at, copy] of copies.entries())
+        members.start(copy, "--moved-from", members.planOf(THREE[at]!).peerUrl);
       for (const copy of copies) operator.acceptLossOf([await operator.write(copy)]);
       const [command = ""] = commandsIn(members.logOf("m4"), "--force-new-cluster");
       // The copies get the later term and the later starts, as they would in weeks of use.
@@ -118,28 +119,32 @@ describe("a member that has only moved", () => {
     await operator.write("m4");
   });
 
-  walk("serves at once with --moved-from, and doctor's advice corrects the list of members", { spare: 1 }, async (cluster) => {
-    const { members, operator } = cluster;
-    await cluster.kill(...THREE);
-    renameSync(cluster.pathOf("m3"), cluster.pathOf("m4"));
-    replan(cluster, "m4", ["--name", "m3"]);
-    // Nobody calls the new address, so the moved member must find a peer that starts later.
-    members.start("m4", "--moved-from", members.planOf("m3").peerUrl);
-    await cluster.untilLogged("m4", "member is up");
-    members.start("m1");
-    await operator.write("m4");
-    members.start("m2");
-    const { problems } = await operator.untilDoctor("m1", "name the move", (found) =>
-      found.problems.includes("If it has moved"),
-    );
-    await operator.write("m2");
-    await follow(operator, "m1", commandsIn(problems, "etcdctl member update")[0]!);
-    await operator.untilDoctor(
-      "m1",
-      "find all in place",
-      (found) => found.faultTolerance === 1 && !found.problems.includes("it runs at"),
-    );
-  });
+  walk(
+    "serves at once with --moved-from, and doctor's advice corrects the list of members",
+    { spare: 1 },
+    async (cluster) => {
+      const { members, operator } = cluster;
+      await cluster.kill(...THREE);
+      renameSync(cluster.pathOf("m3"), cluster.pathOf("m4"));
+      replan(cluster, "m4", ["--name", "m3"]);
+      // Nobody calls the new address, so the moved member must find a peer that starts later.
+      members.start("m4", "--moved-from", members.planOf("m3").peerUrl);
+      await cluster.untilLogged("m4", "member is up");
+      members.start("m1");
+      await operator.write("m4");
+      members.start("m2");
+      const { problems } = await operator.untilDoctor("m1", "name the move", (found) =>
+        found.problems.includes("If it has moved"),
+      );
+      await operator.write("m2");
+      await follow(operator, "m1", commandsIn(problems, "etcdctl member update")[0]!);
+      await operator.untilDoctor(
+        "m1",
+        "find all in place",
+        (found) => found.faultTolerance === 1 && !found.problems.includes("it runs at"),
+      );
+    },
+  );
 });
 
 describe("machines that go back to images of different moments", () => {

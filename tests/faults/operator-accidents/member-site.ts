@@ -32,7 +32,11 @@ export class MemberSite implements Site, AsyncDisposable {
   }
 
   /** The members are not started. */
-  static async plan({ initialMembers = 3, flags = [], hasLinks = false }: MemberSiteOptions): Promise<MemberSite> {
+  static async plan({
+    initialMembers = 3,
+    flags = [],
+    hasLinks = false,
+  }: MemberSiteOptions): Promise<MemberSite> {
     const links = new Map<number, TcpLink>();
     const open = async (port: number): Promise<void> => {
       links.set(port, await TcpLink.open(port, { host: LINK_HOST, port }));

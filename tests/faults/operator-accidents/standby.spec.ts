@@ -197,7 +197,9 @@ describe("a standby site", () => {
       site.start(...standbys);
       await operator.write("n1");
       for (const name of names)
-        cluster.supervisorOf(name).replan({ command: [...cluster.supervisorOf(name).command, "--site", "west"] });
+        cluster
+          .supervisorOf(name)
+          .replan({ command: [...cluster.supervisorOf(name).command, "--site", "west"] });
       site.start(...names);
       await untilSwitchable(operator, "n1", "west", names);
       await succeed(operator, "n1", "site", "switch", "west");

@@ -6,7 +6,14 @@ import { join } from "node:path";
 import { SecuredMembers, type SecuredOptions } from "../../harness/secured-members";
 import { TcpLink } from "../../harness/tcp-link";
 import { temporaryDirectory } from "../../harness/temporary-directory";
-import { BOTH_MEMBERS, isOpen, notesOf, untilNoted, untilOneObject, untilProtected } from "../../harness/witnessed-pair";
+import {
+  BOTH_MEMBERS,
+  isOpen,
+  notesOf,
+  untilNoted,
+  untilOneObject,
+  untilProtected,
+} from "../../harness/witnessed-pair";
 import { snapshotDisk } from "./accidents";
 
 jest.setTimeout(600_000);
@@ -66,7 +73,10 @@ describe("two members with a witness", () => {
     for (const [booting, late] of [BOTH_MEMBERS, BOTH_MEMBERS.toReversed()]) {
       const object = await settle(cluster, store.path);
       await operator.untilStored("m2", await operator.write("m1"));
-      expect(await Promise.all(BOTH_MEMBERS.map((name) => members.stop(name)))).toEqual(["SIGTERM", "SIGTERM"]);
+      expect(await Promise.all(BOTH_MEMBERS.map((name) => members.stop(name)))).toEqual([
+        "SIGTERM",
+        "SIGTERM",
+      ]);
       expect(isOpen(object)).toBe(true);
       expect(notesOf(object)).toMatchObject([{ isStopped: true }, { isStopped: true }]);
       members.start(booting!);

@@ -62,7 +62,8 @@ describe("the examples for users", () => {
 
   it.each(pages)(
     "of %s work as written",
-    (page) => runExamples(readPage(page), { directory: directory.path, node: nodeExecutable, stepMs: STEP_MS }),
+    (page) =>
+      runExamples(readPage(page), { directory: directory.path, node: nodeExecutable, stepMs: STEP_MS }),
     PAGES_MS,
   );
 

@@ -16,7 +16,8 @@ export default async function setUp(): Promise<void> {
   const directory = await temporaryDirectory("release");
   offerRelease(directory.path);
   const missing = whatIsMissing();
-  if (missing !== undefined) process.stderr.write(`tests/packaging/artifacts uses no containers: ${missing}\n`);
+  if (missing !== undefined)
+    process.stderr.write(`tests/packaging/artifacts uses no containers: ${missing}\n`);
   process.stderr.write(
     "Building the release, which takes some minutes, and far longer the first time. Other tests run meanwhile.\n",
   );

@@ -35,7 +35,8 @@ describe("a release on other processors", () => {
   beforeAll(async () => {
     directory = await temporaryDirectory("emulated");
     expect(await install(["qemu-x86_64", "--version"])).toMatch(/ version \d\d/); // 10 or newer
-    for (const arch of ARCHITECTURES) archives[arch] = await emulatedArchive(arch, join(directory.path, arch));
+    for (const arch of ARCHITECTURES)
+      archives[arch] = await emulatedArchive(arch, join(directory.path, arch));
   }, BUILD_MS + WITHIN_MS);
   afterAll(() => directory[Symbol.asyncDispose]());
 

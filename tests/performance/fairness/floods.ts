@@ -73,7 +73,9 @@ function lists(callers: number, keys: number, valueBytes: number): Flood {
       // Each caller names another end, so that no server can give one answer to several of them.
       const request = rangeRequest(prefix, keyAt(prefix, keys + at));
       return async () => {
-        const found = await calls.call("kv.range", request, (response) => countFields(response, KEYS_OF_RANGE));
+        const found = await calls.call("kv.range", request, (response) =>
+          countFields(response, KEYS_OF_RANGE),
+        );
         if (found !== keys) throw new RangeError(`A list has ${found} of ${keys} keys`);
       };
     };

@@ -44,7 +44,9 @@ export async function startStore(
   const { cluster, pids, secrets } = await startSecuredMembers(cleanUp, { members, flags, build });
   const { certificates } = secrets;
   const door: Store["door"] = async (way, member = "leader") => {
-    const { address, natsUrl } = cluster.planOf(choose(member, await cluster.leader(), cluster.initialMembers));
+    const { address, natsUrl } = cluster.planOf(
+      choose(member, await cluster.leader(), cluster.initialMembers),
+    );
     return way === "gRPC"
       ? { way, address, certificates }
       : { way, url: natsUrl, cluster: cluster.name, ...secrets };

@@ -85,7 +85,12 @@ export class GrpcCalls implements Disposable {
   async get(key: string, caller = 0, serializable = false): Promise<void> {
     const request = pb.RangeRequest.encode({ key: Buffer.from(key), ...(serializable && { serializable }) });
     equal(
-      await this.call("etcdserverpb.KV/Range", request, (response) => countFields(response, [RANGE.kvs]), caller),
+      await this.call(
+        "etcdserverpb.KV/Range",
+        request,
+        (response) => countFields(response, [RANGE.kvs]),
+        caller,
+      ),
       1,
     );
   }
@@ -257,7 +262,8 @@ export class GrpcCalls implements Disposable {
 function readPage(response: Buffer): Page {
   const { revision } = pb.ResponseHeader.decode(lastField(response, RANGE.header) as Buffer);
   const lastKey =
-    lastField(response, RANGE.more) === 1 && (lastField(lastField(response, RANGE.kvs) as Buffer, 1) as Buffer);
+    lastField(response, RANGE.more) === 1 &&
+    (lastField(lastField(response, RANGE.kvs) as Buffer, 1) as Buffer);
   return {
     revision: revisionOf(revision),
     keys: countFields(response, [RANGE.kvs]),

@@ -12,7 +12,10 @@ import type { World } from "./world";
 
 const SITES_MAX = 3;
 
-export function bootstrapCluster(world: World<Site>, clusterId = reuseOrCreateClusterId(world, undefined)): void {
+export function bootstrapCluster(
+  world: World<Site>,
+  clusterId = reuseOrCreateClusterId(world, undefined),
+): void {
   const timeline = beginTimeline(world, "founded", { clusterId, mark: world.nextId(), ancestors: [] });
   writeBurst(world, timeline);
   addSite(world, timeline);
@@ -47,7 +50,11 @@ function retire(world: World<Site>, site: Site): void {
   world.sites.delete(site);
 }
 
-function writeBurst(world: World<Site>, timeline: ClusterTimeline, count = randomInteger(world.prng, 0, 30)): void {
+function writeBurst(
+  world: World<Site>,
+  timeline: ClusterTimeline,
+  count = randomInteger(world.prng, 0, 30),
+): void {
   for (let done = 0; done < count; done += 1) world.write(timeline);
 }
 
@@ -55,7 +62,9 @@ function compact(world: World<Site>, timeline: ClusterTimeline): void {
   const { last, compactRevision } = timeline.state;
   const revision = last.revision - randomPick(world.prng, [0, 1, 5, 20]);
   if (revision > Math.max(1, compactRevision)) timeline.apply({ compactRevision: revision });
-  world.trace(`${timeline.name} is at revision ${last.revision}, compacted up to ${timeline.state.compactRevision}`);
+  world.trace(
+    `${timeline.name} is at revision ${last.revision}, compacted up to ${timeline.state.compactRevision}`,
+  );
 }
 
 /** Restarts the members of a site with other data. The agents keep running, are killed and restarted with the members, or restart within their processes, as they do when they see another cluster. */
@@ -130,18 +139,29 @@ export const CLUSTER_ACCIDENTS = {
     });
   },
   "another cluster of the name begins": (world, site) =>
-    bootstrapCluster(world, reuseOrCreateClusterId(world, randomPick(world.prng, [site.timeline.lineage, undefined]))),
+    bootstrapCluster(
+      world,
+      reuseOrCreateClusterId(world, randomPick(world.prng, [site.timeline.lineage, undefined])),
+    ),
   "a cluster is shut down": (world, site) => void (world.sites.size > 1 && retire(world, site)),
   "the disk is emptied": (world, site) => {
     const clusterId = reuseOrCreateClusterId(world, site.timeline.lineage);
-    replaceData(world, site, beginTimeline(world, "founded", { clusterId, mark: world.nextId(), ancestors: [] }));
+    replaceData(
+      world,
+      site,
+      beginTimeline(world, "founded", { clusterId, mark: world.nextId(), ancestors: [] }),
+    );
   },
   "the data are rolled back": (world, site) => {
     const lost = site.timeline.state.last.revision;
     const timeline = beginTimeline(world, "rolled back", site.timeline.lineage, pickOldCopy(world, site));
     if (randomChance(world.prng, 0.5)) {
       // The rolled-back cluster passes the revision of its backups before an agent notices the rollback.
-      writeBurst(world, timeline, Math.max(0, lost - timeline.state.last.revision) + randomInteger(world.prng, 0, 5));
+      writeBurst(
+        world,
+        timeline,
+        Math.max(0, lost - timeline.state.last.revision) + randomInteger(world.prng, 0, 5),
+      );
       if (randomChance(world.prng, 0.3)) compact(world, timeline);
     }
     replaceData(world, site, timeline);
@@ -188,9 +208,17 @@ export const CLUSTER_ACCIDENTS = {
     const origin = { ...originOf(plan), ...(hasJumped && { hasJumped }) };
     const compactRevision = Math.min(state.compactRevision, last.revision);
     const source = { timeline: state.timeline, last, access, index: plan.point.index, compactRevision };
-    const timeline = beginTimeline(world, "restored", { clusterId, mark: world.nextId(), ancestors: [], origin }, source);
+    const timeline = beginTimeline(
+      world,
+      "restored",
+      { clusterId, mark: world.nextId(), ancestors: [], origin },
+      source,
+    );
     if (hasJumped)
-      world.write(timeline, checkedRevisionJump(world, site, source, highestRevisionIn(contents.manifests)) - last.revision);
+      world.write(
+        timeline,
+        checkedRevisionJump(world, site, source, highestRevisionIn(contents.manifests)) - last.revision,
+      );
     if (randomChance(prng, 0.5)) addSite(world, timeline);
     else replaceData(world, site, timeline);
   },

@@ -47,12 +47,15 @@ async function findMismatch(
   const { histories } = await operator.repository.list();
   const head = history === undefined ? histories.at(-1)! : histories.find(({ id }) => id === history)!;
   const historyBackups = head.ownBackups.map(({ id }) => backups.get(id)!);
-  if (target === "newest") return await findEvidenceOfLaterState(operator, restored, historyBackups.at(-1)!, history !== undefined);
+  if (target === "newest")
+    return await findEvidenceOfLaterState(operator, restored, historyBackups.at(-1)!, history !== undefined);
   const timelines = [...new Set([...backups.values()].flatMap(({ state }) => state.timeline.ancestry))];
   const { timeline } = historyBackups.at(-1)!.state;
   if ("time" in target) {
     const rival =
-      history === undefined && timeline.has(restored.last) ? findConcurrentCluster(operator.world, timeline, histories) : undefined;
+      history === undefined && timeline.has(restored.last)
+        ? findConcurrentCluster(operator.world, timeline, histories)
+        : undefined;
     if (rival !== undefined) return `${rival.name} ran at the same time`;
     // A time before the first backup of a history may mean the history that it replaced. If no history was chosen, any that ran at that time is right.
     const isOwn = historyBackups.some(
@@ -73,7 +76,8 @@ async function findMismatch(
     target.revision <= historyBackups.at(-1)!.state.last.revision &&
     timeline.writeAt(target.revision).revision === target.revision;
   if (isOwn && !timeline.has(restored.last)) return "the revision is of another history";
-  const hadRestoredState = (candidate: ClusterTimeline): boolean => candidate.log.some(({ state }) => isSameData(state, restored));
+  const hadRestoredState = (candidate: ClusterTimeline): boolean =>
+    candidate.log.some(({ state }) => isSameData(state, restored));
   return timelines.some(hadRestoredState) ? undefined : "the users are not those of the revision";
 }
 
@@ -107,7 +111,9 @@ async function findEvidenceOfLaterState(
   const isRecognizablyLater = ({ manifest }: TrueBackup): boolean =>
     manifest.createdAt >= restored.plan.point.createdAt ||
     manifests.every(({ revision }) => revision < manifest.revision);
-  const later = [...readable, ...knownByIdOnly.filter(isRecognizablyLater)].find((backup) => isOwn(backup) && isMissed(backup));
+  const later = [...readable, ...knownByIdOnly.filter(isRecognizablyLater)].find(
+    (backup) => isOwn(backup) && isMissed(backup),
+  );
   if (later !== undefined) return `the target shows the later backup ${later.id}`;
   // A member remembers only the revision of a backup.
   const reported = find([means.status?.last?.id, means.site?.reportedBackup]).find(({ state }) =>
@@ -118,7 +124,9 @@ async function findEvidenceOfLaterState(
   if (reported !== undefined) return `an agent has told of the later backup ${reported.id}`;
   if (isChosen) return undefined;
   const other = readable.find(
-    ({ state }) => !state.timeline.isRelatedTo(timeline) || (isSuccessor(state.timeline, timeline) && !timeline.has(state.last)),
+    ({ state }) =>
+      !state.timeline.isRelatedTo(timeline) ||
+      (isSuccessor(state.timeline, timeline) && !timeline.has(state.last)),
   );
   return other && `nobody has chosen between ${timeline.name} and ${other.state.timeline.name}`;
 }
@@ -137,8 +145,12 @@ function findConcurrentCluster(
     .map((site) => site.timeline)
     .find((other) => {
       // The operator may have given it up by a recovery.
-      if (other.isRelatedTo(timeline) || listed.some(({ state }) => isSuccessor(state.timeline, other))) return false;
-      return Math.min(...own) < Math.max(...backupDates(other)) && Math.min(...backupDates(other)) < Math.max(...own);
+      if (other.isRelatedTo(timeline) || listed.some(({ state }) => isSuccessor(state.timeline, other)))
+        return false;
+      return (
+        Math.min(...own) < Math.max(...backupDates(other)) &&
+        Math.min(...backupDates(other)) < Math.max(...own)
+      );
     });
 }
 

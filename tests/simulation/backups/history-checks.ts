@@ -41,8 +41,13 @@ export function checkFullBackup(world: World, { settings }: AgentView, backup: T
     Math.floor(manifest.createdAt / (settings.fullSeconds * SECOND));
   if (backup.manifest.kind !== "full" || world.msSinceAccident < SETTLE_MS) return;
   const previous = [...world.ledger.backups.values()].findLast(
-    (other) => other !== backup && other.manifest.kind === "full" && other.state.timeline === backup.state.timeline,
+    (other) =>
+      other !== backup && other.manifest.kind === "full" && other.state.timeline === backup.state.timeline,
   );
-  if (previous && previous.completedAt > world.lastAccidentAt + SETTLE_MS / 2 && periodOf(previous) === periodOf(backup))
+  if (
+    previous &&
+    previous.completedAt > world.lastAccidentAt + SETTLE_MS / 2 &&
+    periodOf(previous) === periodOf(backup)
+  )
     world.report(`the full backup ${backup.id} follows ${previous.id} without a reason`);
 }

@@ -24,6 +24,7 @@ export function checkedRevisionJump(world: World, site: SiteView, source: State,
     throw new Violation(`the revisions from ${next} on are used again`);
   // Nobody knows how far a wrong clock has taken a cluster that has left no backup.
   const highestKnown = world.hadWrongClock ? newestRevisionOf(world.ledger.usable) : maxOf(used);
-  if (next <= highestKnown) throw new Violation(`the revision jumps to ${next}, though ${highestKnown} was used`);
+  if (next <= highestKnown)
+    throw new Violation(`the revision jumps to ${next}, though ${highestKnown} was used`);
   return next;
 }

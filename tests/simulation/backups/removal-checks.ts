@@ -68,7 +68,8 @@ function checkRemoval(world: World, agent: AgentView, backup: TrueBackup): void 
     if (other.state.index !== backup.state.index) return world.report(violationMessage);
     // Backups of one state are removed in any order, so this one may be next.
     world.time.setTimer(NEXT_REMOVAL_MS, () => {
-      if (world.lastAccidentAt < now && world.target.blobs.has(blobName(other, "manifest"))) world.report(violationMessage);
+      if (world.lastAccidentAt < now && world.target.blobs.has(blobName(other, "manifest")))
+        world.report(violationMessage);
     });
   }
   const losesNewest = (isRelevant: (other: TrueBackup) => boolean): boolean =>
@@ -93,6 +94,7 @@ function endsWithSegment({ manifest: merged }: TrueBackup, { manifest: segment }
 function isReplacedByRecovery(timeline: ClusterTimeline, successor: ClusterTimeline | undefined): boolean {
   return (
     successor !== undefined &&
-    (supersedes(successor.lineage, timeline.lineage) || isReplacedByRecovery(timeline, successor.source?.timeline))
+    (supersedes(successor.lineage, timeline.lineage) ||
+      isReplacedByRecovery(timeline, successor.source?.timeline))
   );
 }

@@ -5,7 +5,12 @@ import { isSameData, type State } from "./truth";
 import type { World } from "./world";
 
 /** @param stateAtStart The cluster's state when the command began. */
-export function checkRequested(world: World, site: SiteView, stateAtStart: State, notice: BackupNotice): void {
+export function checkRequested(
+  world: World,
+  site: SiteView,
+  stateAtStart: State,
+  notice: BackupNotice,
+): void {
   if (notice.kind === "progress") return;
   if (notice.kind === "failed" || notice.hasLeader === false) return world.count("backup now fails");
   // The data were replaced meanwhile, and the writes with them.
@@ -14,6 +19,11 @@ export function checkRequested(world: World, site: SiteView, stateAtStart: State
   const { id } = notice.kind === "made" ? notice.backup : notice.since;
   const state = world.ledger.backups.get(id)?.state;
   if (state === undefined) return world.report(`backup now names ${id}, which is not in the target`);
-  if (!isSameData(state, stateAtStart) && (state.timeline !== stateAtStart.timeline || state.index < stateAtStart.index))
-    world.report(`backup now names ${id}, which lacks log entry ${stateAtStart.index} of ${stateAtStart.timeline.name}`);
+  if (
+    !isSameData(state, stateAtStart) &&
+    (state.timeline !== stateAtStart.timeline || state.index < stateAtStart.index)
+  )
+    world.report(
+      `backup now names ${id}, which lacks log entry ${stateAtStart.index} of ${stateAtStart.timeline.name}`,
+    );
 }

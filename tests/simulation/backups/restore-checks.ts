@@ -1,5 +1,10 @@
 /** Runs the operator's commands. Each must restore the right data, each refusal needs a reason, and each alternative that a refusal prints must work. */
-import { requestForPlan,  HistoryChoiceError, PointUnavailableError, type RestoreRequest  } from "@quorate/backup";
+import {
+  requestForPlan,
+  HistoryChoiceError,
+  PointUnavailableError,
+  type RestoreRequest,
+} from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { checkExact } from "./exactness-checks";
@@ -50,7 +55,9 @@ export async function checkRestores(
     { revision: manifest.revision },
     { time: timeNear(operator) },
   ]);
-  await runRestore(randomChance(prng, 0.15) ? operator.at(site).listingAnew() : operator.at(site), { target });
+  await runRestore(randomChance(prng, 0.15) ? operator.at(site).listingAnew() : operator.at(site), {
+    target,
+  });
   const started = await operator.startWith(id);
   world.count(started instanceof Error ? "an initial backup is refused" : "an initial backup is taken");
   if (!(started instanceof Error))
@@ -62,7 +69,11 @@ export async function checkRestores(
  *
  * @throws {Violation}
  */
-async function runRestore(operator: Operator, request: RestoreRequest, isSuggested = false): Promise<CommandResult> {
+async function runRestore(
+  operator: Operator,
+  request: RestoreRequest,
+  isSuggested = false,
+): Promise<CommandResult> {
   const { world, means } = operator;
   const outcome = await operator.restore(request);
   if (!(outcome instanceof Error)) {
@@ -74,7 +85,9 @@ async function runRestore(operator: Operator, request: RestoreRequest, isSuggest
     const history = randomPick(world.checkPrng, outcome.histories).id;
     const chosen = await runRestore(operator, { ...request, history });
     if (chosen.outcome instanceof HistoryChoiceError)
-      throw new Violation(`the choice of ${history} for ${JSON.stringify(request)} ${describe(chosen.outcome)}`);
+      throw new Violation(
+        `the choice of ${history} for ${JSON.stringify(request)} ${describe(chosen.outcome)}`,
+      );
     return { outcome, states: [] };
   }
   // Only reading shows that a backup has bit rot, or that it needs a key if none is given.
@@ -85,7 +98,9 @@ async function runRestore(operator: Operator, request: RestoreRequest, isSuggest
     const chosen = await operator.restore(request, side);
     if (!(chosen instanceof Error)) states.push(chosen);
     else if (!mayFail)
-      throw new Violation(`the choice of the ${side} users for ${JSON.stringify(request)} ${describe(chosen)}`);
+      throw new Violation(
+        `the choice of the ${side} users for ${JSON.stringify(request)} ${describe(chosen)}`,
+      );
   }
   for (const offer of outcome instanceof PointUnavailableError && !isSuggested ? outcome.alternatives : []) {
     world.count("an earlier state is offered");
@@ -122,7 +137,12 @@ async function checkAvailable(operator: Operator): Promise<void> {
   const all = history.ownBackups.map(({ id }) => ledger.backups.get(id)!);
   const backups = all.filter(({ state }) => state.timeline === all.at(-1)!.state.timeline);
   const allRestorable = findRestorable(ledger.usable);
-  const subject = { operator, history: history.id, backups, restorable: backups.filter((backup) => allRestorable.has(backup)) };
+  const subject = {
+    operator,
+    history: history.id,
+    backups,
+    restorable: backups.filter((backup) => allRestorable.has(backup)),
+  };
   await checkNewest(subject);
   await randomPick(prng, [checkNamed, checkRevision])(subject);
   await checkTime(subject);
@@ -143,7 +163,11 @@ async function checkNewest({ operator, history, backups, restorable }: HistoryUn
     throw violation(request, result, "a sound backup is refused");
   const last = result.states.at(-1)?.last;
   if (last === undefined && ledger.hasBitRot(target)) return;
-  if (last === undefined || !backups[0]!.state.timeline.has(last) || last.revision < newestRevisionOf(restorable))
+  if (
+    last === undefined ||
+    !backups[0]!.state.timeline.has(last) ||
+    last.revision < newestRevisionOf(restorable)
+  )
     throw violation(request, result, "the newest restorable state is not given or offered");
 }
 
@@ -178,8 +202,14 @@ async function checkTime({ operator, history, backups, restorable }: HistoryUnde
   const result = await runRestore(operator, request);
   if (!(result.outcome instanceof Error)) return world.count("a time is restored");
   // Once a clock was set back, nobody can tell which backups are from before a time.
-  const isOrdered = backups[0]!.state.timeline.log.every(({ date }, index, log) => date >= (log[index - 1]?.date ?? 0));
+  const isOrdered = backups[0]!.state.timeline.log.every(
+    ({ date }, index, log) => date >= (log[index - 1]?.date ?? 0),
+  );
   const earlier = restorable.filter(({ manifest }) => manifest.createdAt <= request.target.time);
-  if (world.ledger.isAllIntact && isOrdered && (result.states[0]?.last.revision ?? 0) < newestRevisionOf(earlier))
+  if (
+    world.ledger.isAllIntact &&
+    isOrdered &&
+    (result.states[0]?.last.revision ?? 0) < newestRevisionOf(earlier)
+  )
     throw violation(request, result, "the last state before the time is not offered");
 }

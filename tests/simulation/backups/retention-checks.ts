@@ -48,7 +48,8 @@ export class RetentionChecks {
       const stillExpired = this.#expired(agent) ?? [];
       const leftover = expired.find(
         (id) =>
-          stillExpired.includes(id) && target.blobs.has(blobName(this.world.ledger.backups.get(id)!, "manifest")),
+          stillExpired.includes(id) &&
+          target.blobs.has(blobName(this.world.ledger.backups.get(id)!, "manifest")),
       );
       if (leftover !== undefined)
         world.report(`${agent.name} leaves the expired backup ${leftover}, though ${guarantee}`);
@@ -61,6 +62,8 @@ export class RetentionChecks {
     const { stored } = ledger;
     if (!ledger.isAllIntact || stored.some(({ state }) => state.timeline !== site.timeline)) return undefined;
     const backups = stored.filter((backup) => !isMerged(backup, stored)).map(({ manifest }) => manifest);
-    return planRetention(backups.sort(compareByAge), settings.retention, site.date()).drop.map(({ id }) => id);
+    return planRetention(backups.sort(compareByAge), settings.retention, site.date()).drop.map(
+      ({ id }) => id,
+    );
   }
 }

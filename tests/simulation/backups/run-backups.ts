@@ -56,7 +56,8 @@ export async function runBackups(seed: number, { focus, trace }: RunOptions = {}
   const kinds =
     focus ?? Array.from({ length: randomPick(prng, [2, 3, 3, 5, 10]) }, () => randomPick(prng, all));
   if (kinds.some((kind) => kind in DIRECTORY_ACCIDENTS)) world.address = "/mnt/backups";
-  if (randomChance(prng, kinds.some((kind) => kind in KEY_ACCIDENTS) ? 0.8 : 0.2)) world.key = createKey(world);
+  if (randomChance(prng, kinds.some((kind) => kind in KEY_ACCIDENTS) ? 0.8 : 0.2))
+    world.key = createKey(world);
   bootstrapCluster(world);
   await advanceWithChecks(world, 30 * SECOND);
   for (let step = 0; step < STEPS_PER_ACCIDENT_KIND * Math.max(2, kinds.length); step += 1) {
@@ -72,7 +73,8 @@ export async function runBackups(seed: number, { focus, trace }: RunOptions = {}
     await advanceWithChecks(world, randomPick(prng, PAUSES_MS) + randomInteger(prng, 1, 500));
     await turn(); // lets the process see signals and deadlines
   }
-  while (world.msSinceAccident < SETTLE_MS + CHECK_INTERVAL_MS) await advanceWithChecks(world, CHECK_INTERVAL_MS);
+  while (world.msSinceAccident < SETTLE_MS + CHECK_INTERVAL_MS)
+    await advanceWithChecks(world, CHECK_INTERVAL_MS);
   return world;
 }
 

@@ -66,7 +66,9 @@ export const DIRECTORY_ACCIDENTS = {
     site.requestBackup(randomChance(prng, 0.5));
     await world.advance(randomPick(prng, [20 * SECOND, DETECTION_MS]));
     world.count("a share is missed");
-    const stored = mountPoint.blobs.keys().find((name) => !earlierBlobs.has(name) && parseBackupName(name) !== undefined);
+    const stored = mountPoint.blobs
+      .keys()
+      .find((name) => !earlierBlobs.has(name) && parseBackupName(name) !== undefined);
     if (stored !== undefined) throw new Violation(`${stored} is written below the mount point`);
     const status = await site.status();
     if (status !== undefined && status.unconfirmed === undefined)

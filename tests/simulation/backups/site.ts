@@ -154,7 +154,10 @@ export class Site implements MemberViews, SiteView {
     this.knownBackups = [];
     this.reportedBackup = undefined;
     const isCopy = timeline.source?.timeline.lineage === timeline.lineage;
-    this.memory.start(timeline.source?.index ?? 0, (isCopy && this.#starts.get(timeline.source?.timeline)) || []);
+    this.memory.start(
+      timeline.source?.index ?? 0,
+      (isCopy && this.#starts.get(timeline.source?.timeline)) || [],
+    );
     this.#starts.set(timeline, this.memory.starts);
   }
 

@@ -1,5 +1,5 @@
 /** Checks that, whenever the status is ok, a restore gives the right data, and that a healthy cluster with a healthy target becomes ok. */
-import { requestForPlan,  HistoryChoiceError, parseBackupId, PointUnavailableError  } from "@quorate/backup";
+import { requestForPlan, HistoryChoiceError, parseBackupId, PointUnavailableError } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { describe, type Operator, type Outcome, type Restored } from "./operator";
 import type { Site } from "./site";
@@ -55,27 +55,44 @@ async function checkOkGuarantee(operator: Operator, site: Site, status: AgentSta
     throw new Violation(`${name} is ok without a lag or a history`);
   world.count("an ok status is put to the test");
   const now = world.time.now();
-  const leaderlessSince = partition?.at ?? (now - lastPartition.to <= POLL_DELAY_MS ? lastPartition.from : now);
+  const leaderlessSince =
+    partition?.at ?? (now - lastPartition.to <= POLL_DELAY_MS ? lastPartition.from : now);
   const ownRestore = await restoreNewest(operator, histories.own);
   const knownLagMs = lagMs + (ownRestore instanceof Error ? 0 : hiddenAgeMs(world, site, status, ownRestore));
-  const savedUntil = Math.min(now - knownLagMs, Math.max(leaderlessSince, now - LEADER_LOSS_DETECTION_MS)) - POLL_DELAY_MS;
+  const savedUntil =
+    Math.min(now - knownLagMs, Math.max(leaderlessSince, now - LEADER_LOSS_DETECTION_MS)) - POLL_DELAY_MS;
   const requiredWrite = findNewestWrite(timeline.state.last, ({ at }) => at < savedUntil);
   // Data that a timeline has inherited don't count as its writes: the lag counts from its start.
   const isRequired = requiredWrite.revision > (timeline.source?.last.revision ?? 0);
-  if (ownRestore instanceof Error || !timeline.has(ownRestore.last) || (isRequired && ownRestore.last.revision < requiredWrite.revision))
+  if (
+    ownRestore instanceof Error ||
+    !timeline.has(ownRestore.last) ||
+    (isRequired && ownRestore.last.revision < requiredWrite.revision)
+  )
     throw new Violation(
       `${name} is ok up to revision ${requiredWrite.revision}, but a restore of ${histories.own} ${describe(ownRestore)}`,
     );
   const defaultRestore = await restoreNewest(operator, undefined);
-  if (defaultRestore instanceof HistoryChoiceError || (!(defaultRestore instanceof Error) && defaultRestore.last === ownRestore.last)) return;
+  if (
+    defaultRestore instanceof HistoryChoiceError ||
+    (!(defaultRestore instanceof Error) && defaultRestore.last === ownRestore.last)
+  )
+    return;
   const contents = await operator.repository.list();
   // Backups of another key may be those of another cluster.
   if (defaultRestore instanceof Error && contents.problems.some(({ unverified }) => unverified)) return;
   const newestHistory = contents.histories.at(-1)!;
-  const firstAt = Math.min(...newestHistory.ownBackups.map(({ id }) => world.ledger.backups.get(id)!.completedAt));
+  const firstAt = Math.min(
+    ...newestHistory.ownBackups.map(({ id }) => world.ledger.backups.get(id)!.completedAt),
+  );
   world.count("a restore takes a foreign history");
-  if (newestHistory.id === histories.own || (!histories.foreign.includes(newestHistory.id) && now - firstAt > DETECTION_MS))
-    throw new Violation(`${name} is ok and doesn't warn, but a restore without a history ${describe(defaultRestore)}`);
+  if (
+    newestHistory.id === histories.own ||
+    (!histories.foreign.includes(newestHistory.id) && now - firstAt > DETECTION_MS)
+  )
+    throw new Violation(
+      `${name} is ok and doesn't warn, but a restore without a history ${describe(defaultRestore)}`,
+    );
 }
 
 /** Restores the newest state. A lost or unreadable manifest can't be assigned to a history. If it may be a later backup, the restore refuses and only suggests the newest state, and this function follows that suggestion. */
@@ -93,7 +110,9 @@ async function restoreNewest(operator: Operator, history: string | undefined): P
     return time > offer.point.createdAt - SECOND || revision > offer.point.revision;
   };
   const hasEmptyDirectory = (contents.emptyDirectories ?? []).length > 0;
-  return hasEmptyDirectory || unread.some(isInDoubt) ? await operator.restore(requestForPlan(offer)) : outcome;
+  return hasEmptyDirectory || unread.some(isInDoubt)
+    ? await operator.restore(requestForPlan(offer))
+    : outcome;
 }
 
 /** Returns the part of a backup's age that the lag omits. An agent knows the age of an earlier agent's backup only from its date, so it misses the time by which the clock has been set back since. */

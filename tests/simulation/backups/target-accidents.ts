@@ -44,7 +44,8 @@ function refuse(world: World, name: string): void {
 /** Deletes the whole backup to which a blob belongs. */
 function loseBackup({ target }: World, name: string): void {
   if (parseBackupName(name) === undefined) return void target.blobs.delete(name);
-  for (const other of target.blobs.keys()) if (directoryOf(other) === directoryOf(name)) target.blobs.delete(other);
+  for (const other of target.blobs.keys())
+    if (directoryOf(other) === directoryOf(name)) target.blobs.delete(other);
 }
 
 function truncate({ target }: World, name: string): void {

@@ -55,7 +55,14 @@ export class ClusterTimeline {
     private readonly date: () => number,
   ) {
     const access = { users: 0, quota: 0 };
-    this.state = { last: EMPTY_STORE_WRITE, access, index: 3, compactRevision: -1, ...source, timeline: this };
+    this.state = {
+      last: EMPTY_STORE_WRITE,
+      access,
+      index: 3,
+      compactRevision: -1,
+      ...source,
+      timeline: this,
+    };
   }
 
   /** This timeline, and those from which it descends. The last one began with a bootstrap. */
@@ -106,7 +113,11 @@ export class ClusterTimeline {
   continues({ timeline, index }: State): boolean {
     const { source } = this;
     if (timeline === this) return true;
-    return source !== undefined && index <= source.index && source.timeline.continues({ ...source, timeline, index });
+    return (
+      source !== undefined &&
+      index <= source.index &&
+      source.timeline.continues({ ...source, timeline, index })
+    );
   }
 
   /** Whether this timeline once had the keys of that state, as the same cluster or as a copy of it. */

@@ -35,7 +35,8 @@ export function checkVerified(world: World, { name }: AgentView, ids: readonly s
 
 export function checkFailedVerification(world: World, { name, site }: AgentView): void {
   world.count("a verification fails");
-  const isTargetHealthy = world.ledger.isAllIntact && world.corruptAt === -Infinity && world.target.outage === undefined;
+  const isTargetHealthy =
+    world.ledger.isAllIntact && world.corruptAt === -Infinity && world.target.outage === undefined;
   if (isTargetHealthy && site.partition === undefined && world.msSinceAccident > SETTLE_MS / 2)
     world.report(`${name} fails to verify sound backups`);
 }

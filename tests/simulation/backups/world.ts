@@ -1,5 +1,12 @@
 import type { BackupKey } from "@quorate/backup";
-import { setAlignedInterval, randomChance, randomPick, seededPrng, VirtualTime, type Prng } from "@quorate/base";
+import {
+  setAlignedInterval,
+  randomChance,
+  randomPick,
+  seededPrng,
+  VirtualTime,
+  type Prng,
+} from "@quorate/base";
 import { Ledger } from "./ledger";
 import type { AgentObserver, SiteView } from "./participants";
 import { Target } from "./target";

@@ -97,7 +97,9 @@ export class Machine {
 
   /** Its services also listen below the machine's name, so that a client's broker can choose the member of a queue group. */
   #connect(service: Exclude<Service, "raft-node">): Transport {
-    const transport = this.#processes[service].wrapTransport(this.cluster.network.connect(this.nameOf(service)));
+    const transport = this.#processes[service].wrapTransport(
+      this.cluster.network.connect(this.nameOf(service)),
+    );
     const serve = transport.serve.bind(transport);
     const withMachinePrefix = (subject: string): string => `${this.name}.${subject}`;
     transport.serve = (definition) => {

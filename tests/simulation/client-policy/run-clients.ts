@@ -83,7 +83,8 @@ class ClientRun {
     for (const application of applications) application.work(() => isOver);
     for (let count = 0; count < FAULTS_PER_SEED; count += 1) {
       await this.#withLeases(() => this.#injectFault(randomPick(prng, FAULTS)));
-      if (world.hasSeparateServices) await this.#withLeases(() => this.#injectServiceFault(randomPick(prng, SERVICE_FAULTS)));
+      if (world.hasSeparateServices)
+        await this.#withLeases(() => this.#injectServiceFault(randomPick(prng, SERVICE_FAULTS)));
     }
     isOver = true;
     const haveEnded = await world.until(
@@ -138,7 +139,9 @@ class ClientRun {
     const isElecting = fault === "raft-node" && machine.isLeader;
     // An election may take several rounds, and nothing in the client can shorten that.
     if (isElecting) await this.#expectWrites((candidate) => candidate === machine);
-    const worksAt = isElecting ? world.now + SERVICE_FAILOVER_MS - LATENCY_MS_MAX : since + SERVICE_FAILOVER_MS;
+    const worksAt = isElecting
+      ? world.now + SERVICE_FAILOVER_MS - LATENCY_MS_MAX
+      : since + SERVICE_FAILOVER_MS;
     await world.advance(worksAt - LATENCY_MS_MAX - world.now);
     while (world.now + LATENCY_MS_MAX < since + SERVICE_FAULT_MS) {
       const written = this.#applications.map(({ lastPut }) => lastPut.revision);
@@ -146,7 +149,10 @@ class ClientRun {
       for (const [index, { name, failedAt, waitingCalls, events }] of this.#applications.entries()) {
         check(failedAt <= worksAt, `a call of ${name} fails`);
         for (const { since: begunAt, isContended } of waitingCalls)
-          check(world.now - begunAt <= (isContended ? SERVICE_FAILOVER_MS : LATENCY_MS_MAX), `a call of ${name} waits`);
+          check(
+            world.now - begunAt <= (isContended ? SERVICE_FAILOVER_MS : LATENCY_MS_MAX),
+            `a call of ${name} waits`,
+          );
         check(events.at(-1)!.revision >= written[index]!, `the watch of ${name} waits`);
       }
     }

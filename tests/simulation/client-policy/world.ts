@@ -159,9 +159,12 @@ export class World {
 
   /** A gateway takes the calls of its own broker's clients if it can. Otherwise any member of the queue group gets them. */
   #route(home: Machine, subject: string): string {
-    const isServedLocally = !this.hasSeparateServices && home.endpointOf(subject)?.takesOwnClients?.() === true;
+    const isServedLocally =
+      !this.hasSeparateServices && home.endpointOf(subject)?.takesOwnClients?.() === true;
     if (isServedLocally) return `${home.name}.${subject}`;
-    const group = this.machines.filter((machine) => machine.endpointOf(subject) && !this.#isHidden(home, machine));
+    const group = this.machines.filter(
+      (machine) => machine.endpointOf(subject) && !this.#isHidden(home, machine),
+    );
     return group.length === 0 ? subject : `${randomPick(this.prng, group).name}.${subject}`;
   }
 
@@ -178,13 +181,17 @@ export class World {
       ...this.#connections.filter(({ transport }) => transport.status !== "closed"),
     ];
     const isIsolatedFrom = (endpoint: Endpoint, other: Endpoint): boolean =>
-      endpoint.home === this.#isolatedGatewayMachine && endpoint.service === "gateway" && other.service === "raft-node";
+      endpoint.home === this.#isolatedGatewayMachine &&
+      endpoint.service === "gateway" &&
+      other.service === "raft-node";
     const hangsUntil = ({ home, service }: Endpoint): number =>
       service === undefined ? home.pausedUntil : home.hangsUntil[service];
     for (const from of endpoints)
       for (const to of endpoints) {
         const isCut =
-          this.#sideOf(from.home) !== this.#sideOf(to.home) || isIsolatedFrom(from, to) || isIsolatedFrom(to, from);
+          this.#sideOf(from.home) !== this.#sideOf(to.home) ||
+          isIsolatedFrom(from, to) ||
+          isIsolatedFrom(to, from);
         faults[isCut ? "cutOneWay" : "mendOneWay"](from.name, to.name);
         faults[this.#isHidden(from.home, to.home) ? "hideOneWay" : "showOneWay"](from.name, to.name);
         const pausedUntil = Math.max(hangsUntil(from), hangsUntil(to));

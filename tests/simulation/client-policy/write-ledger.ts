@@ -48,7 +48,8 @@ export class WriteLedger {
       const overwritten =
         write.outcome === "unknown" &&
         acknowledged.find((later) => later.calledStep > write.endedStep && revisionOf(later)! < revision);
-      if (overwritten) throw new HistoryViolation(`the failed ${write.name} takes effect after ${overwritten.name}`);
+      if (overwritten)
+        throw new HistoryViolation(`the failed ${write.name} takes effect after ${overwritten.name}`);
       const earlier = lastOfKey.get(write.key);
       if (earlier !== undefined && revisionOf(earlier)! > revision)
         throw new HistoryViolation(`${write.name} passes ${earlier.name}, an earlier write of ${write.key}`);

@@ -57,7 +57,9 @@ describe.each(Object.entries(PAUSES))("after a pause of %s", (_hop, pause) => {
       await world.until(() => machines.some(({ isLeader: leads }) => leads), 10_000);
       await world.advance(500);
       const history = new HistoryRecorder(() => world.now);
-      const applications = machines.map((first, index) => new Application(`c${index + 1}`, first, world, history));
+      const applications = machines.map(
+        (first, index) => new Application(`c${index + 1}`, first, world, history),
+      );
       let round = 0;
       const write = async (ms: number): Promise<void> => {
         for (const end = world.now + ms; world.now < end; await world.advance(100))
@@ -66,7 +68,9 @@ describe.each(Object.entries(PAUSES))("after a pause of %s", (_hop, pause) => {
 
       await write(1000);
       const followers = machines.filter(({ isLeader: leads }) => !leads);
-      const busiest = followers.toSorted((machine, other) => other.proposedWrites - machine.proposedWrites)[0]!;
+      const busiest = followers.toSorted(
+        (machine, other) => other.proposedWrites - machine.proposedWrites,
+      )[0]!;
       pause(
         world,
         machines.find(({ isLeader: leads }) => leads)!,

@@ -88,7 +88,8 @@ export class Clients {
     gateway.write({ kind: "put", bytes: PutRequest.encode({ key: utf8(key) }).finish() }, (outcome) => {
       if (outcome.kind !== "ok") return;
       const revision = saturatingNumber(PutResponse.decode(outcome.bytes).header!.revision!);
-      if (revision <= lastRevision) throw new HistoryViolation(`the revision goes back from ${lastRevision} to ${revision}`);
+      if (revision <= lastRevision)
+        throw new HistoryViolation(`the revision goes back from ${lastRevision} to ${revision}`);
       this.writes.push({ key, clusterId, revision, sentAt });
     });
   }

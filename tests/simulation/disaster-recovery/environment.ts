@@ -63,7 +63,9 @@ export class Environment {
 
   trace(text: string, details?: object): void {
     const line = `${(this.time.now() / 1000).toFixed(2)} ${text}`;
-    this.traceLines.push(details === undefined ? line : `${line} ${jsonWithIds(details).replace(/\s+/g, "")}`);
+    this.traceLines.push(
+      details === undefined ? line : `${line} ${jsonWithIds(details).replace(/\s+/g, "")}`,
+    );
   }
 
   createLogger(name: string): Logger {

@@ -143,7 +143,8 @@ export class MachineProcess extends NodeHost {
       dependencies: {
         ...{ timeline, wallClock, isFenced: monitor!.isFenced, surroundings: () => monitor!.surroundings },
         repairUntil:
-          (missingRecoveryEntry(lineage, lastLogPosition(log.start).at) as EntryId | undefined) ?? decision.repairTarget?.at,
+          (missingRecoveryEntry(lineage, lastLogPosition(log.start).at) as EntryId | undefined) ??
+          decision.repairTarget?.at,
         failover: {
           randomClusterId: () => world.randomId(),
           record: () => this.record(),
@@ -230,7 +231,9 @@ export class MachineProcess extends NodeHost {
   #connect(clusterIdentity: Lineage | undefined): PeerAccess {
     const { clock } = this;
     const { world, name } = this.machine;
-    const transport = clock.wrapTransport(world.network.connect(name, withinCluster({ clusterIdentity }, true)));
+    const transport = clock.wrapTransport(
+      world.network.connect(name, withinCluster({ clusterIdentity }, true)),
+    );
     return { transport, subjects: world.subjects, clock };
   }
 }

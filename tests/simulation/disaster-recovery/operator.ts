@@ -63,10 +63,14 @@ export class Operator {
   /** Whether a plan has named the loss of this write. */
   hasAcceptedLossOf({ clusterId, revision, sentAt }: AcknowledgedWrite): boolean {
     return this.#confirmedPlans.some(({ shownText, at, reachableCopies, abandonedSides }) => {
-      const isOfRival = abandonedSides.some((side) => side.clusterId === clusterId && side.revision < revision);
+      const isOfRival = abandonedSides.some(
+        (side) => side.clusterId === clusterId && side.revision < revision,
+      );
       if (isOfRival && sentAt <= at + KEEP_GRACE_MS) return true;
       if (sentAt > at) return false;
-      const isReached = reachableCopies.some((copy) => copy.clusterId === clusterId && copy.revision >= revision);
+      const isReached = reachableCopies.some(
+        (copy) => copy.clusterId === clusterId && copy.revision >= revision,
+      );
       return !isReached && revision > Number(/May be lost: writes after revision (\d+)/.exec(shownText)?.[1]);
     });
   }
@@ -127,7 +131,10 @@ export class Operator {
         return;
       }
       // A running member stops for the recovery intent, and carries it out itself.
-      await world.until(() => machine.process === undefined || machine.volume.recoveryIntent === undefined, 20_000);
+      await world.until(
+        () => machine.process === undefined || machine.volume.recoveryIntent === undefined,
+        20_000,
+      );
       if (machine.process === undefined) await machine.continueLog((what) => this.#afterStep(what));
     } catch (error) {
       if (!(error instanceof Crashed)) throw error;
@@ -194,8 +201,14 @@ export class Operator {
     }
     const { chosen, otherSide } = plan;
     if (!plan.isInPlace) throw new HistoryViolation(`the whole data of ${machine.name} can't go on in place`);
-    const reached = this.#reachableCopies(machine).filter(({ clusterId }) => clusterId === chosen.lineage.clusterId);
-    this.#confirm(lossLines(plan.losses), reached, otherSide && this.#abandonedSide(otherSide, chosen.lineage));
+    const reached = this.#reachableCopies(machine).filter(
+      ({ clusterId }) => clusterId === chosen.lineage.clusterId,
+    );
+    this.#confirm(
+      lossLines(plan.losses),
+      reached,
+      otherSide && this.#abandonedSide(otherSide, chosen.lineage),
+    );
     this.source = machine;
     return createInPlaceIntent(plan, world.randomId(), world.now);
   }
@@ -224,7 +237,11 @@ export class Operator {
     });
   }
 
-  #confirm(lines: readonly string[], reachableCopies: readonly Position[], abandonedSides: readonly Position[] = []): void {
+  #confirm(
+    lines: readonly string[],
+    reachableCopies: readonly Position[],
+    abandonedSides: readonly Position[] = [],
+  ): void {
     const shown = lines.join(" ");
     this.world.trace(
       `operator confirms: ${lines.filter((line) => /lost|LOST|data of|copy of/.test(line)).join(" ")}`,
@@ -235,7 +252,10 @@ export class Operator {
   #abandonedSide({ clusterId }: Ancestor, keptLineage: Lineage): Position[] {
     const lineages = this.world.machines.map(({ volume }) => volume.record.lineage);
     const ancestors = lineages.find((lineage) => lineage?.clusterId === clusterId)?.ancestors ?? [];
-    const abandoned = [{ clusterId }, ...ancestors.filter((ancestor) => ancestor.clusterId !== keptLineage.clusterId)];
+    const abandoned = [
+      { clusterId },
+      ...ancestors.filter((ancestor) => ancestor.clusterId !== keptLineage.clusterId),
+    ];
     return abandoned.map((cluster) => ({
       clusterId: cluster.clusterId,
       revision: findAncestor(keptLineage, cluster)?.fork?.revision ?? 0,

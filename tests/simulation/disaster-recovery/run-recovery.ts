@@ -44,7 +44,8 @@ class RecoveryScenario {
     const { world } = this;
     const { prng, machines } = world;
     for (const machine of machines) machine.start();
-    if (!(await world.until(() => this.#isFullyHealthy(), 60_000))) throw new HistoryViolation("no cluster begins");
+    if (!(await world.until(() => this.#isFullyHealthy(), 60_000)))
+      throw new HistoryViolation("no cluster begins");
     await world.advance(3000);
     await this.#loseQuorum();
     const before = this.#clients.writes.filter(({ sentAt }) => sentAt < world.now - LEADER_LOSS_DETECTION_MS);
@@ -129,7 +130,10 @@ class RecoveryScenario {
     const machine = this.#anySurvivor();
     return this.#failsOver
       ? this.#operator.failOver(machine, beforeIntent)
-      : this.#operator.recover(machine, false, { whilePrompting: () => this.#whilePromptIsOpen(), beforeStoringIntent: beforeIntent });
+      : this.#operator.recover(machine, false, {
+          whilePrompting: () => this.#whilePromptIsOpen(),
+          beforeStoringIntent: beforeIntent,
+        });
   }
 
   /** Survivors that had crashed return, and perhaps with more than the chosen copy. Or another operator recovers the cluster. */
@@ -204,9 +208,12 @@ class RecoveryScenario {
     if (own.at(-1)?.key !== writes.at(-1)!.key)
       throw new HistoryViolation("the last cluster takes no writes");
     // A cluster that outlives an unused recovery makes no jump. It can't know that an earlier recovery, which is lost, had clients.
-    const hasOutlived = this.world.liveMachines.some(({ volume }) => volume.record.lineage?.outlived !== undefined);
+    const hasOutlived = this.world.liveMachines.some(
+      ({ volume }) => volume.record.lineage?.outlived !== undefined,
+    );
     const highestSeen = maxOf((hasOutlived ? own : writes).map((write) => write.revision));
-    if (revision < highestSeen) throw new HistoryViolation(`the revision goes back from ${highestSeen} to ${revision}`);
+    if (revision < highestSeen)
+      throw new HistoryViolation(`the revision goes back from ${highestSeen} to ${revision}`);
   }
 
   /** Checks that the cluster of this machine has all writes that the operator has not given up. @returns Its revision. */

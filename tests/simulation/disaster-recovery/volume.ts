@@ -2,7 +2,10 @@ import { NO_RECORD, type MemberRecord, type RecoveryIntent } from "@quorate/life
 import type { LogEnd } from "@quorate/lineage";
 import { AppliedState } from "../../../services/raft-node/src/disk/applied-state";
 import type { LogTime } from "../../../services/raft-node/src/lifecycle/log-times";
-import { readCopyContents, type CopyContents } from "../../../services/raft-node/src/startup/restore/member-copy";
+import {
+  readCopyContents,
+  type CopyContents,
+} from "../../../services/raft-node/src/startup/restore/member-copy";
 import { spansUpTo } from "../../../services/raft-node/src/timeline/revision-spans";
 import type { TimelineContents } from "../../../services/raft-node/src/timeline/timeline-store";
 import type { SimulatedMember } from "../simulated-member";

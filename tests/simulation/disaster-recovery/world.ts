@@ -22,7 +22,8 @@ export class World extends Environment {
     this.network.faults.clear();
     for (const machine of this.machines)
       for (const other of this.machines.filter((candidate) => !this.areLinked(machine, candidate)))
-        for (const name of [machine.name, `operator at ${machine.name}`]) this.network.faults.cut(name, other.name);
+        for (const name of [machine.name, `operator at ${machine.name}`])
+          this.network.faults.cut(name, other.name);
   }
 
   areLinked(machine: Machine, other: Machine): boolean {

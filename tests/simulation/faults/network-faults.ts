@@ -1,5 +1,14 @@
 import { between } from "./cuts";
-import { pickSubset, NOTHING_TO_END, allParticipants, otherParticipants, findVictim, type FaultInjector, type EndFault, type World } from "./world";
+import {
+  pickSubset,
+  NOTHING_TO_END,
+  allParticipants,
+  otherParticipants,
+  findVictim,
+  type FaultInjector,
+  type EndFault,
+  type World,
+} from "./world";
 
 export const isolate: FaultInjector<"isolate"> = (world, { victim }) => {
   const name = findVictim(world, victim)?.name;
@@ -38,7 +47,9 @@ export const oneWay: FaultInjector<"one-way"> = (world, { victim, deaf }) => {
   const name = findVictim(world, victim)?.name;
   if (name === undefined) return undefined;
   return world.cuts.cut(
-    otherParticipants(world, [name]).map((other) => (deaf ? ([other, name] as const) : ([name, other] as const))),
+    otherParticipants(world, [name]).map((other) =>
+      deaf ? ([other, name] as const) : ([name, other] as const),
+    ),
   );
 };
 

@@ -1,5 +1,12 @@
 import type { SimulatedMember } from "../simulated-member";
-import { pickSubset, NOTHING_TO_END, findVictim, type FaultInjector, type EndFault, type World } from "./world";
+import {
+  pickSubset,
+  NOTHING_TO_END,
+  findVictim,
+  type FaultInjector,
+  type EndFault,
+  type World,
+} from "./world";
 
 const VOTERS_MIN = 3;
 

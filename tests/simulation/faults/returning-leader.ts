@@ -17,7 +17,9 @@ export const returningLeader: FaultInjector<"returning-leader"> = (world, { hold
   const former = findVictim(world, "leader");
   if (former === undefined) return undefined;
   const otherMembers = members.filter((member) => member !== former).map(({ name }) => name);
-  const callers = allParticipants(world).filter((name) => name !== former.name && !otherMembers.includes(name));
+  const callers = allParticipants(world).filter(
+    (name) => name !== former.name && !otherMembers.includes(name),
+  );
   let heal: EndFault | undefined = cuts.cut(between([former.name, ...callers], otherMembers));
   const replacePartition = (end: EndFault | undefined): void => {
     heal?.();
@@ -37,11 +39,14 @@ export const returningLeader: FaultInjector<"returning-leader"> = (world, { hold
 
   if (holdsUp)
     time.setTimer(DELAY_REQUESTS_AFTER_MS, () => {
-      for (const name of callers) network.faults.clogOneWay(name, former.name, atMs + forMs - ARRIVAL_BEFORE_END_MS);
+      for (const name of callers)
+        network.faults.clogOneWay(name, former.name, atMs + forMs - ARRIVAL_BEFORE_END_MS);
     });
   once(newLeader, (leader) => {
     replacePartition(cuts.cut(between(callers, otherMembers)));
-    once(follows(leader), () => replacePartition(cuts.cut(between([leader.name], otherParticipants(world, [leader.name])))));
+    once(follows(leader), () =>
+      replacePartition(cuts.cut(between([leader.name], otherParticipants(world, [leader.name])))),
+    );
   });
   return () => replacePartition(undefined);
 };

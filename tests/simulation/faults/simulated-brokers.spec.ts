@@ -27,7 +27,9 @@ describe("simulated brokers", () => {
     /** Returns what the broker of `from` answers about a subscriber at `to`. */
     const asked = (from: string, to: string): string | undefined => {
       let resultKind: string | undefined;
-      transports.get(from)!.request(`own.${to}`, utf8("?"), { timeoutMs: 10 }, ({ kind }) => (resultKind = kind));
+      transports
+        .get(from)!
+        .request(`own.${to}`, utf8("?"), { timeoutMs: 10 }, ({ kind }) => (resultKind = kind));
       time.advance(20);
       return resultKind;
     };

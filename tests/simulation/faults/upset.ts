@@ -3,7 +3,15 @@ import type { RareState } from "../rare-states";
 import type { SimulatedMember } from "../simulated-member";
 import { between } from "./cuts";
 import { crash, mayLoseData } from "./node-faults";
-import { pickSubset, NOTHING_TO_END, otherParticipants, findVictim, type FaultInjector, type EndFault, type World } from "./world";
+import {
+  pickSubset,
+  NOTHING_TO_END,
+  otherParticipants,
+  findVictim,
+  type FaultInjector,
+  type EndFault,
+  type World,
+} from "./world";
 
 const RARE_STATES: readonly (readonly [RareState, (member: SimulatedMember) => boolean])[] = [
   ["a change of the voters was cut while a member was held", ({ isHeld }) => isHeld],
@@ -49,7 +57,8 @@ export const upset: FaultInjector<"upset"> = (world, fault) => {
 };
 
 function cutOff(world: World, { name }: SimulatedMember, pick: number): EndFault {
-  for (const [rareState, isIn] of RARE_STATES) if (world.members.some(isIn)) world.rareStates.record(rareState);
+  for (const [rareState, isIn] of RARE_STATES)
+    if (world.members.some(isIn)) world.rareStates.record(rareState);
   const side = [name, ...(pick % 2 === 0 ? [] : pickSubset(otherParticipants(world, [name]), pick))];
   return world.cuts.cut(between(side, otherParticipants(world, side)));
 }

@@ -2,7 +2,15 @@ import type { Timer } from "@quorate/base";
 import type { SimulatedMember } from "../simulated-member";
 import { between } from "./cuts";
 import { crashAll, startLater } from "./node-faults";
-import { pickSubset, NOTHING_TO_END, otherParticipants, findVictim, type FaultInjector, type EndFault, type World } from "./world";
+import {
+  pickSubset,
+  NOTHING_TO_END,
+  otherParticipants,
+  findVictim,
+  type FaultInjector,
+  type EndFault,
+  type World,
+} from "./world";
 
 const HAND_OVER_MS = 2000;
 
@@ -77,6 +85,8 @@ export function pickHalf(
 /** Without a gateway of its own, the half is cut off only from the other members, so that clients reach both halves. */
 function cutOff(world: World, half: readonly SimulatedMember[], hasGateway: boolean): EndFault {
   const side = [...half.map(({ name }) => name), ...(hasGateway ? [world.gateways[0]!] : [])];
-  const otherSide = otherParticipants(world, side).filter((name) => hasGateway || !world.gateways.includes(name));
+  const otherSide = otherParticipants(world, side).filter(
+    (name) => hasGateway || !world.gateways.includes(name),
+  );
   return world.cuts.cut(between(side, otherSide));
 }

@@ -22,7 +22,13 @@ import type { World } from "./world";
 const MACHINES_MAX = 7;
 const ROLLBACK_TERMS = 40;
 const COMMON_ACCIDENTS = ["start", "start", "kill", "repair"] as const;
-const COMMON_ACCIDENTS_WITH_SLOW_RECOVERY = [...COMMON_ACCIDENTS, "kill", "recover", "recover", "recoverAndStartOthers"] as const;
+const COMMON_ACCIDENTS_WITH_SLOW_RECOVERY = [
+  ...COMMON_ACCIDENTS,
+  "kill",
+  "recover",
+  "recover",
+  "recoverAndStartOthers",
+] as const;
 /** For some accidents, one that often follows it. These pairs are harmful, and would be rare by chance alone. */
 const FOLLOW_UPS = {
   cutOffLeader: "panic",
@@ -58,7 +64,9 @@ export class Accidents {
     const kind = this.#followUp ?? randomPick(world.prng, this.#kinds);
     const machine = randomPick(world.prng, this.machines);
     this.#followUp =
-      kind in FOLLOW_UPS && randomChance(world.prng, 0.5) ? FOLLOW_UPS[kind as keyof typeof FOLLOW_UPS] : undefined;
+      kind in FOLLOW_UPS && randomChance(world.prng, 0.5)
+        ? FOLLOW_UPS[kind as keyof typeof FOLLOW_UPS]
+        : undefined;
     world.recordEvent(`ACCIDENT ${kind} at ${machine.name}`);
     if (!this.#snapshots.has(machine) || randomChance(world.prng, 0.2))
       this.#snapshots.set(machine, copyDisk(machine.disk));
@@ -326,7 +334,10 @@ export class Accidents {
         machine,
         world.isSeparateNode
           ? {
-              record: { ...ACTIVE_RECORD, lineage: { clusterId, mark: nonce, ancestors: [], restoredIndex: 1 } },
+              record: {
+                ...ACTIVE_RECORD,
+                lineage: { clusterId, mark: nonce, ancestors: [], restoredIndex: 1 },
+              },
               data,
             }
           : {

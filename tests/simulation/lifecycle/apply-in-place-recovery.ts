@@ -36,7 +36,8 @@ export function applyInPlaceRecovery({ disk, world, name }: NodeMachine, intent:
   if (!isSource) {
     const { writes } = world.recoveries.find((recovery) => recovery.origin === origin)!;
     return check(
-      !former.hasRaftGuarantees || includesWrites(writes, lastAppliedEntry(data).writes | (last.writes & former.acknowledged)),
+      !former.hasRaftGuarantees ||
+        includesWrites(writes, lastAppliedEntry(data).writes | (last.writes & former.acknowledged)),
       () => `${name} follows a recovery, and drops acknowledged writes in silence`,
     );
   }

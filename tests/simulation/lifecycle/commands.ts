@@ -27,7 +27,8 @@ export function doctor(queried: Node): Problem[] {
         isUnstarted: name === "",
       },
       ...{ site, isStandby: isStandby({ standing }) },
-      role: id === queried.leader?.id ? "leader" : configuration.learners.includes(id) ? "learner" : "follower",
+      role:
+        id === queried.leader?.id ? "leader" : configuration.learners.includes(id) ? "learner" : "follower",
       absence:
         node && acknowledging?.includes(node) === false
           ? node.isStalled

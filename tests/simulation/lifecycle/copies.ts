@@ -1,4 +1,10 @@
-import { ACTIVE_RECORD, BACKUP, lineageOf, copyFieldsFromRecord, type SurveyedCopy } from "@quorate/lifecycle";
+import {
+  ACTIVE_RECORD,
+  BACKUP,
+  lineageOf,
+  copyFieldsFromRecord,
+  type SurveyedCopy,
+} from "@quorate/lifecycle";
 import { lastAppliedEntry, endOf, lastEntry, type NodeData, type Disk, type DataCopy } from "./data";
 import type { Node } from "./node";
 
@@ -27,7 +33,11 @@ export function withDataQuarantined(disk: Disk): Disk[] {
 }
 
 export function listQuarantined({ name, disk: { quarantined = [] } }: DataCopy): DataCopy[] {
-  return quarantined.map((disk, index) => ({ name: `${name}/former-${index + 1}`, kind: "quarantined", disk }));
+  return quarantined.map((disk, index) => ({
+    name: `${name}/former-${index + 1}`,
+    kind: "quarantined",
+    disk,
+  }));
 }
 
 /** Describes a copy as `quorate recover` would find it. */
@@ -35,7 +45,13 @@ export function describeCopy({ name, disk, kind }: DataCopy, visibility: CopyVis
   const data = disk.data!;
   const { record } = disk;
   const committed = { index: data.commit, revision: lastAppliedEntry(data).revision };
-  const description = { name, where: "", lineage: lineageOf(record, data.clusterId), last: endOf(data), committed };
+  const description = {
+    name,
+    where: "",
+    lineage: lineageOf(record, data.clusterId),
+    last: endOf(data),
+    committed,
+  };
   const { revision } = lastEntry(data);
   if (kind === "backup") return { ...description, revision, backupCreatedAt: 0 };
   const { memberId } = data;

@@ -79,7 +79,8 @@ export interface Disk {
   inPlaceIntent?: RecoveryIntent | undefined;
   /** What etcd's restore has left. The members of one restore share `data.origin`. */
   etcd?:
-    { readonly member: NonNullable<DiskState["etcd"]>; readonly mark: number; readonly data: NodeData } | undefined;
+    | { readonly member: NonNullable<DiskState["etcd"]>; readonly mark: number; readonly data: NodeData }
+    | undefined;
 }
 
 /** A member's directory, a backup, or quarantined data. */
@@ -139,7 +140,10 @@ export function firstEntry(
 }
 
 /** @returns `undefined` if the state machine refuses the change. */
-export function tryChangeMembership(membership: Membership, change: MembershipChange): Membership | undefined {
+export function tryChangeMembership(
+  membership: Membership,
+  change: MembershipChange,
+): Membership | undefined {
   const result = changeMembership(membership, { changeId: 0n, change });
   return result.ok ? result.membership : undefined;
 }

@@ -9,13 +9,20 @@ export const FLAGS_CLUSTER_ID = 2n;
 
 /** Returns the flags in which a raft-node differs from `quorate member`. */
 export function onSharedBrokers(cluster: string): Partial<Flags> {
-  return { cluster, explicitCluster: cluster, hasOwnBroker: false, incomingWaitMs: 0, brokerClusterName: (name) => name };
+  return {
+    cluster,
+    explicitCluster: cluster,
+    hasOwnBroker: false,
+    incomingWaitMs: 0,
+    brokerClusterName: (name) => name,
+  };
 }
 
 /** Returns the flags of a raft-node that is given its ids. */
 export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID, lineage?: Lineage): Partial<Flags> {
   // A recovery keeps the cluster's name, and gets an odd id.
-  const firstId = lineage?.ancestors.find((ancestor) => ancestor.clusterId % 2n === 0n)?.clusterId ?? clusterId;
+  const firstId =
+    lineage?.ancestors.find((ancestor) => ancestor.clusterId % 2n === 0n)?.clusterId ?? clusterId;
   const cluster = firstId === FLAGS_CLUSTER_ID ? CLUSTER : `c${firstId}`;
   return {
     ...{ explicitIds: { memberId, clusterId }, whenEmpty: "found", forceNewCluster: false },

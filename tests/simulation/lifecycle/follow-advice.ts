@@ -41,9 +41,13 @@ interface OperatorAction {
 export async function followAdvice(world: World): Promise<void> {
   const actions: OperatorAction[] = [];
   // An added machine that is lost for good takes one command, which removes it.
-  const lost = world.lostNames.filter((name) => !world.initialMembers.some((initialMember) => initialMember.name === name)).length;
+  const lost = world.lostNames.filter(
+    (name) => !world.initialMembers.some((initialMember) => initialMember.name === name),
+  ).length;
   // So does a lost initial member. The bound allows three for each initial member already, but an added machine in its place may need all of those.
-  const remainingInitialMembers = world.initialMembers.filter(({ name }) => world.machines.some((machine) => machine.name === name)).length;
+  const remainingInitialMembers = world.initialMembers.filter(({ name }) =>
+    world.machines.some((machine) => machine.name === name),
+  ).length;
   const replaced = Math.min(world.initialMembers.length, world.machines.length) - remainingInitialMembers;
   const commandsMax =
     COMMANDS_PER_MEMBER * Math.max(world.machines.length, world.initialMembers.length) + lost + replaced;
@@ -66,7 +70,9 @@ export async function followAdvice(world: World): Promise<void> {
     for (const candidate of [...choices, ...advice.slice(first), ...advice.slice(0, first)]) {
       action = follow(candidate, world);
       if (action === undefined) continue;
-      world.recordEvent(`ADVICE at ${candidate.machine.name}, followed for ${action.member}:`, { remedy: candidate.remedy });
+      world.recordEvent(`ADVICE at ${candidate.machine.name}, followed for ${action.member}:`, {
+        remedy: candidate.remedy,
+      });
       break;
     }
     check(action !== undefined, () => `no advice helps: ${world.machines.map(describeMachine).join("; ")}`);
@@ -177,7 +183,11 @@ function removeLost(queried: Node, names: readonly string[]): OperatorAction | u
     : undefined;
 }
 
-function restoreMajority(machine: Machine, standbySite: string | undefined, world: World): OperatorAction | undefined {
+function restoreMajority(
+  machine: Machine,
+  standbySite: string | undefined,
+  world: World,
+): OperatorAction | undefined {
   // If no copy of its own cluster lives, the other members are whichever run.
   const origin = world.machines
     .filter(hasCopy)
@@ -195,13 +205,17 @@ function restoreMajority(machine: Machine, standbySite: string | undefined, worl
   for (const other of survivors) if (other.node?.membership.removed.includes(other.node.id)) other.end();
   // So does one whose disk has gone back to before a switch gave it its vote.
   for (const other of world.hasSites ? survivors : [])
-    if (other.node?.data.origin?.hasRaftGuarantees === false && isLearner(other.node.membership, other.node.id))
+    if (
+      other.node?.data.origin?.hasRaftGuarantees === false &&
+      isLearner(other.node.membership, other.node.id)
+    )
       other.end();
   const source = standbySite === undefined ? undefined : failOver(world, standbySite, machine.node);
   if (source !== undefined) return { member: source.name, commands: 1 };
   const first = randomPick(world.prng, survivors);
   if (recover(first) === "split-brain") return undefined;
-  const tryEach = (): Machine | undefined => [first, ...survivors].find((other) => recover(other) === undefined);
+  const tryEach = (): Machine | undefined =>
+    [first, ...survivors].find((other) => recover(other) === undefined);
   let chosen = tryEach();
   // Voters whose disks have gone back to before a change of the voters hang too, because `recover` counts them by the newest list.
   if (chosen === undefined && origin?.hasRaftGuarantees === false) {
@@ -215,7 +229,8 @@ function restoreMajority(machine: Machine, standbySite: string | undefined, worl
 
 /** Returns the machines whose logs end with other voters than the newest log among them. */
 function withOlderVoters(machines: readonly Machine[]): Machine[] {
-  const votersAt = ({ disk }: Machine): string => lastEntry(disk.data!).membership.configuration.incoming.join();
+  const votersAt = ({ disk }: Machine): string =>
+    lastEntry(disk.data!).membership.configuration.incoming.join();
   const [newest] = machines.toSorted((a, b) => compareLogEnds(endOf(b.disk.data!), endOf(a.disk.data!)));
   return machines.filter((machine) => votersAt(machine) !== votersAt(newest!));
 }
@@ -264,7 +279,11 @@ function refusalCause({ verdict }: { readonly verdict: LeaderRefusal }): Admissi
   return verdict.kind === "refused" ? verdict.cause : undefined;
 }
 
-function followLeader(machine: Machine, cause: AdmissionRefusal | undefined, world: World): OperatorAction | undefined {
+function followLeader(
+  machine: Machine,
+  cause: AdmissionRefusal | undefined,
+  world: World,
+): OperatorAction | undefined {
   const [leader] = world.leaders;
   switch (cause?.kind) {
     case "unnamed":
@@ -288,7 +307,10 @@ function followLeader(machine: Machine, cause: AdmissionRefusal | undefined, wor
   }
 }
 
-function removeUnnamed(cause: AdmissionRefusal | undefined, leader: Node | undefined): OperatorAction | undefined {
+function removeUnnamed(
+  cause: AdmissionRefusal | undefined,
+  leader: Node | undefined,
+): OperatorAction | undefined {
   if (cause?.kind !== "unnamed") return undefined;
   const id = cause.listed.id as MemberId;
   return leader?.command({ kind: "remove", id }) ? { member: `member ${hexId(id)}`, commands: 1 } : undefined;
@@ -368,7 +390,9 @@ function chooseCluster(world: World): OperatorAction | undefined {
   const others = machines.filter(
     // A raft-node whose flags name the other cluster belongs to it, also if it has no data.
     ({ disk, wait }) =>
-      (disk.record.identity ?? disk.data ?? (world.hasIdsInFlags && wait?.remedy?.kind === "choose-cluster")) &&
+      (disk.record.identity ??
+        disk.data ??
+        (world.hasIdsInFlags && wait?.remedy?.kind === "choose-cluster")) &&
       disk.data?.origin !== staying.data.origin,
   );
   const actions = others.flatMap((machine) => rejoinEmpty(machine, staying, others.length === 1) ?? []);

@@ -46,7 +46,10 @@ export class Gateways {
       const others = origin === undefined ? [] : node!.machine.linkedNodes();
       if (others.every(({ data }) => (data.origin ?? origin) === origin)) continue;
       for (const acceptor of clustersAcceptingPut({ clusterIdentity: node!.lineage }, [node!, ...others]))
-        check(acceptor === origin, () => `the gateway of ${name} in ${origin!.name} writes to ${acceptor.name}`);
+        check(
+          acceptor === origin,
+          () => `the gateway of ${name} in ${origin!.name} writes to ${acceptor.name}`,
+        );
     }
   }
 }

@@ -1,4 +1,10 @@
-import { computeLoss, reportLosses, type SurveyedCopy, type NewClusterPlan, type Survey } from "@quorate/lifecycle";
+import {
+  computeLoss,
+  reportLosses,
+  type SurveyedCopy,
+  type NewClusterPlan,
+  type Survey,
+} from "@quorate/lifecycle";
 import { describeCopy, listPuts, COPY_VISIBILITIES, type CopyVisibility } from "./copies";
 import { includesWrites, lastEntry, type DataCopy, type Origin } from "./data";
 import type { Machine } from "./machine";
@@ -67,7 +73,8 @@ export function checkChoice(
     // After a disk has gone back in time, a doubt may be all that can be known.
     const isDoubted = !origin.hasRaftGuarantees && [...report.unseen, ...report.uncompared].includes(name);
     const isReported = report.lost.some(
-      ({ copy, loss }) => copy === description && (loss.kind !== "unacknowledged" || !origin.hasRaftGuarantees),
+      ({ copy, loss }) =>
+        copy === description && (loss.kind !== "unacknowledged" || !origin.hasRaftGuarantees),
     );
     const isEarlier =
       holders.get(chosen)!.kind === "backup" ? hasReplaced(data.origin!, origin) : !isSuccessor;
@@ -79,7 +86,11 @@ export function checkChoice(
 /** If the chosen copy lacks an acknowledged write, what the plan says about the witness must not reassure the operator. */
 export function checkWitnessFinding({ chosen, finding }: NewClusterPlan, { disk, kind }: DataCopy): void {
   const origin = disk.data!.origin!;
-  if (kind !== undefined || !origin.hasRaftGuarantees || includesWrites(lastEntry(disk.data!).writes, origin.acknowledged))
+  if (
+    kind !== undefined ||
+    !origin.hasRaftGuarantees ||
+    includesWrites(lastEntry(disk.data!).writes, origin.acknowledged)
+  )
     return;
   if (finding === undefined) return;
   const isReassuring =
@@ -91,20 +102,30 @@ export function checkWitnessFinding({ chosen, finding }: NewClusterPlan, { disk,
 }
 
 /** Checks a recovery intent whose source the command has chosen, against what is true at that moment. No leader may serve that the command can see, and no copy within its reach may have a write that the chosen one lacks. */
-export function checkRecoveryIntent(machine: Machine, plan: NewClusterPlan, chosen: DataCopy, startedAt: number): void {
+export function checkRecoveryIntent(
+  machine: Machine,
+  plan: NewClusterPlan,
+  chosen: DataCopy,
+  startedAt: number,
+): void {
   const { world } = machine;
   const { origin, log } = chosen.disk.data ?? {};
   // After a disk has gone back in time, nothing tells which copy has more.
   if (origin?.hasRaftGuarantees !== true || log?.length === 0) return;
   const { survey, dataCopies: holders } = surveyFrom(machine, localCopies(machine));
   const describeRecovery = (): string => `${machine.name} is recovered from ${plan.chosen.name}`;
-  check(survey.memberWithLeader === undefined, () => `${describeRecovery()}, although ${survey.memberWithLeader} has a leader`);
+  check(
+    survey.memberWithLeader === undefined,
+    () => `${describeRecovery()}, although ${survey.memberWithLeader} has a leader`,
+  );
   for (const { name, disk } of holders.values()) {
     if (disk.data!.origin !== origin) continue;
     const lacking = lastEntry(disk.data!).writes & origin.acknowledged & ~lastEntry(chosen.disk.data!).writes;
     check(lacking === 0n, () => `${describeRecovery()}, although ${name} has more`);
   }
-  const notes = (plan.survey.witnessObjects ?? []).flatMap((witnessKey) => world.witnessStore.notesOf(witnessKey));
+  const notes = (plan.survey.witnessObjects ?? []).flatMap((witnessKey) =>
+    world.witnessStore.notesOf(witnessKey),
+  );
   // A voter writes notes until it notices that its leader is gone. That is harmless if the command has since found it without a leader.
   const isExplained = ({ member, writtenAt }: (typeof notes)[number]): boolean =>
     plan.survey.running.includes(member) &&

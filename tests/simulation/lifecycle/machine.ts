@@ -27,7 +27,16 @@ import type { MemberId } from "@quorate/raft";
 import { runLifecycle, StartRefusedError } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
 import type { Placement } from "../../../services/raft-node/src/sites/placements";
 import type { SeedContext } from "./seed-context";
-import { lastAppliedEntry, tryChangeMembership, emptyDisk, firstEntry, lastEntry, storeRecord, type NodeData, type Disk } from "./data";
+import {
+  lastAppliedEntry,
+  tryChangeMembership,
+  emptyDisk,
+  firstEntry,
+  lastEntry,
+  storeRecord,
+  type NodeData,
+  type Disk,
+} from "./data";
 import type { Network } from "./network";
 import { Node } from "./node";
 import { checkFirstStart } from "./rules";
@@ -67,7 +76,10 @@ export class Machine {
   #otherBrokersSeenSince: number | undefined;
 
   constructor(
-    readonly world: SeedContext & { readonly network: Network<Machine>; readonly machines: readonly Machine[] },
+    readonly world: SeedContext & {
+      readonly network: Network<Machine>;
+      readonly machines: readonly Machine[];
+    },
     public url: string,
     public flags: Flags,
   ) {}
@@ -196,8 +208,15 @@ export class Machine {
         ...(!node.leader && { initialMembers: this.queryInitialMembers(voters) }),
       },
     });
-    const { changes = [], restarts, refusal, seesOtherBrokers: meetsOtherBrokers, urlsToDial: calls = [] } = this.lastReview;
-    this.#otherBrokersSeenSince = meetsOtherBrokers === true ? (this.#otherBrokersSeenSince ?? world.now) : undefined;
+    const {
+      changes = [],
+      restarts,
+      refusal,
+      seesOtherBrokers: meetsOtherBrokers,
+      urlsToDial: calls = [],
+    } = this.lastReview;
+    this.#otherBrokersSeenSince =
+      meetsOtherBrokers === true ? (this.#otherBrokersSeenSince ?? world.now) : undefined;
     for (const url of calls) this.host!.dialedUrls.add(url);
     if (calls.length > 0 || changes.length > 0) world.network.invalidateCaches();
     if (refusal !== undefined) return this.end(refusal.reason);
@@ -244,7 +263,9 @@ export class Machine {
     });
   }
 
-  queryInitialMembers(initialMembers: readonly Pick<QueriedInitialMember, "id" | "name">[]): QueriedInitialMember[] {
+  queryInitialMembers(
+    initialMembers: readonly Pick<QueriedInitialMember, "id" | "name">[],
+  ): QueriedInitialMember[] {
     const linked = this.world.network.linked(this);
     return initialMembers.map(({ id, name }) => {
       const other = linked.find(({ node, host }) => (node?.id ?? host!.initialMemberId) === id);
@@ -298,9 +319,12 @@ export class Machine {
     storeRecord(disk, world.hasIdsInFlags ? active : markRunning(active, identity, [this.url]), formerId);
     this.wait = undefined;
     // Of two raft-nodes with one id, the later one ends. The brokers of two members with one name don't connect.
-    const duplicate = this.linkedNodes().find(({ id, data }) => id === memberId && data.clusterId === clusterId);
+    const duplicate = this.linkedNodes().find(
+      ({ id, data }) => id === memberId && data.clusterId === clusterId,
+    );
     if (duplicate !== undefined && world.isSeparateNode) return this.end();
-    if (duplicate !== undefined && duplicate.machine.name !== this.name) return this.end({ kind: "id-in-use" });
+    if (duplicate !== undefined && duplicate.machine.name !== this.name)
+      return this.end({ kind: "id-in-use" });
     // A raft-node with data connects only now.
     this.host!.network ??= {
       cluster: identity.cluster,
@@ -319,7 +343,11 @@ export class Machine {
     const member = { id: data.memberId, name: this.name, peerUrls: [this.url], clientUrls: [] };
     let membership = tryChangeMembership(last.membership, { kind: "refound", clusterId, member })!;
     if (this.flags.hasOwnBroker && forceReplacesPeerUrls(member, last.membership.members, false))
-      membership = tryChangeMembership(membership, { kind: "update", id: member.id, peerUrls: member.peerUrls })!;
+      membership = tryChangeMembership(membership, {
+        kind: "update",
+        id: member.id,
+        peerUrls: member.peerUrls,
+      })!;
     const entry = data.log.length === 0 ? firstEntry(clusterId, [member]) : { ...last, membership };
     const log = [...data.log, { ...entry, term: this.world.nextTerm() }];
     const origin = Object.assign(this.world.newOrigin("forced"), { forcedFrom: data.origin });

@@ -118,7 +118,10 @@ export class MemberWitness {
     }
     if (!isWriting || !leads || newest === undefined || objects.faults.has(machine))
       return void (this.#recentWrites = []);
-    this.#recentWrites = [{ object: newest, writes }, ...this.#recentWrites.slice(0, NOTE_INTERVAL_MS / 1000)];
+    this.#recentWrites = [
+      { object: newest, writes },
+      ...this.#recentWrites.slice(0, NOTE_INTERVAL_MS / 1000),
+    ];
     const old = this.#recentWrites[NOTE_INTERVAL_MS / 1000];
     if (old?.object === newest && objects.wroteLast(machine, newest, id))
       objects.protectedWrites.set(newest, old.writes);
@@ -141,7 +144,9 @@ export class MemberWitness {
     const isReturning =
       this.#core.claims.size > 0 && includesMajority(configuration.incoming, isAmong(keepingUp));
     this.#secondsKeptUp = isReturning ? this.#secondsKeptUp + 1 : 0;
-    const upToDate = keepingUp.filter((member) => lastAppliedEntry(member.data).membership.configuration === configuration);
+    const upToDate = keepingUp.filter(
+      (member) => lastAppliedEntry(member.data).membership.configuration === configuration,
+    );
     if (!isJoint(configuration) && configuration.incoming.every(isAmong(upToDate)))
       this.#finishedConfiguration = configuration;
     const { witness } = lastAppliedEntry(data).membership;
@@ -157,9 +162,17 @@ export class MemberWitness {
     const plan = planWitness(address, membership, this.#status);
     const isRequestedByOperator = address !== this.address;
     const reachingStore = up.filter((member) => !objects.faults.has(member.machine));
-    if (plan === undefined || !reachingStore.includes(this.member) || (plan.needsTest && reachingStore.length < up.length))
+    if (
+      plan === undefined ||
+      !reachingStore.includes(this.member) ||
+      (plan.needsTest && reachingStore.length < up.length)
+    )
       return undefined;
-    if (plan.needsObject && !isRequestedByOperator && !includesMajority(this.configuration.incoming, isAmong(reachingStore)))
+    if (
+      plan.needsObject &&
+      !isRequestedByOperator &&
+      !includesMajority(this.configuration.incoming, isAmong(reachingStore))
+    )
       return undefined;
     if (isOldVersion(membership.clusterVersion))
       return { kind: "raise-version", version: CLUSTER_VERSION_MAX };

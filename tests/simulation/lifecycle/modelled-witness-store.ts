@@ -36,7 +36,13 @@ export class ModelledWitnessStore {
   }
 
   /** @param writes Those up to the note's entry. */
-  writeNote(machine: object, witnessKey: string, note: ProgressNote, writes: bigint, isLeader: boolean): void {
+  writeNote(
+    machine: object,
+    witnessKey: string,
+    note: ProgressNote,
+    writes: bigint,
+    isLeader: boolean,
+  ): void {
     if (this.faults.has(machine)) return;
     const notes = this.#notes.get(witnessKey) ?? this.#notes.set(witnessKey, new Map()).get(witnessKey)!;
     // A majority of old disks has elected this leader, or a clone or a copy replaces the note of its original. Notes can't help then.

@@ -30,7 +30,9 @@ export class Network<Machine extends Endpoint> {
 
   block(from: Endpoint, to: Endpoint): void {
     this.#blocked.add(`${from.url} ${to.url}`);
-    this.#directLinks = this.#directLinks.filter(({ ends }) => !ends.every(([end]) => end === from || end === to));
+    this.#directLinks = this.#directLinks.filter(
+      ({ ends }) => !ends.every(([end]) => end === from || end === to),
+    );
     this.invalidateCaches();
   }
 
@@ -114,7 +116,8 @@ export class Network<Machine extends Endpoint> {
   callersOf(called: Machine): Machine[] {
     return cached(this.#callers, called, () =>
       this.machines().filter(
-        (other) => other !== called && other.dialedUrls().includes(called.url) && this.reach(other, called.url),
+        (other) =>
+          other !== called && other.dialedUrls().includes(called.url) && this.reach(other, called.url),
       ),
     );
   }
@@ -129,7 +132,8 @@ export class Network<Machine extends Endpoint> {
       const discovered = new Set([machine]);
       for (const member of discovered)
         for (const other of sameBrokerCluster)
-          if (this.callersOf(member).includes(other) || this.callersOf(other).includes(member)) discovered.add(other);
+          if (this.callersOf(member).includes(other) || this.callersOf(other).includes(member))
+            discovered.add(other);
       return [...discovered]
         .slice(1)
         .filter((other) => this.reach(machine, other.url) ?? this.reach(other, machine.url));

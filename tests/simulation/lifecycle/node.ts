@@ -30,13 +30,26 @@ import {
   type MembershipChange,
 } from "@quorate/state-machine";
 import { logLacksEntry } from "../../../libs/raft/src/log/divergence";
-import { evaluateHealRequest, nextHealStep, type HealInput } from "../../../services/raft-node/src/healing/heal-rules";
+import {
+  evaluateHealRequest,
+  nextHealStep,
+  type HealInput,
+} from "../../../services/raft-node/src/healing/heal-rules";
 import { HealthTracker } from "../../../services/raft-node/src/healing/health-tracker";
 import { toApplicant } from "../../../services/raft-node/src/lifecycle/node-host";
 import { DEFAULT_LEADER_PRIORITY, type Placement } from "../../../services/raft-node/src/sites/placements";
 import { PreferredLeader } from "../../../services/raft-node/src/sites/preferred-leader";
 import type { SeedContext } from "./seed-context";
-import { lastAppliedEntry, tryChangeMembership, endOf, includesWrites, lastEntry, storeRecord, type NodeData, type Disk } from "./data";
+import {
+  lastAppliedEntry,
+  tryChangeMembership,
+  endOf,
+  includesWrites,
+  lastEntry,
+  storeRecord,
+  type NodeData,
+  type Disk,
+} from "./data";
 import { MemberWitness } from "./member-witness";
 import type { Endpoint, Network } from "./network";
 import { check } from "./violation";
@@ -49,7 +62,10 @@ export interface NodeMachine extends Endpoint {
   readonly node: Node | undefined;
   readonly otherCluster: OtherCluster | undefined;
   readonly lastReview: Review;
-  readonly world: SeedContext & { readonly network: Network<NodeMachine>; readonly machines: readonly NodeMachine[] };
+  readonly world: SeedContext & {
+    readonly network: Network<NodeMachine>;
+    readonly machines: readonly NodeMachine[];
+  };
   disk: Disk;
   linkedNodes(): readonly Node[];
   sideReports(): readonly SideReport[];
@@ -286,7 +302,8 @@ export class Node {
   /** @returns Whether the change is in the log now. */
   propose(change: MembershipChange): boolean {
     const { data, machine } = this;
-    const isSettled = lastEntry(data).membership === this.membership && lastAppliedEntry(data).term === data.term;
+    const isSettled =
+      lastEntry(data).membership === this.membership && lastAppliedEntry(data).term === data.term;
     const membership = isSettled ? tryChangeMembership(this.membership, change) : undefined;
     if (membership === undefined) return false;
     data.log = [...data.log, { ...lastEntry(data), term: data.term, membership }];
@@ -396,7 +413,12 @@ export class Node {
       };
     });
     const { now } = this.machine.world;
-    this.#health.recordSurvey({ observations: sightings, beganAt: now, endedAt: now, applied: this.data.commit });
+    this.#health.recordSurvey({
+      observations: sightings,
+      beganAt: now,
+      endedAt: now,
+      applied: this.data.commit,
+    });
   }
 
   #situation(): HealInput {
@@ -440,5 +462,7 @@ export function lacksEntry(data: NodeData, entry: LogEnd): boolean {
 
 function toLogView({ log, compacted: index = 0 }: NodeData): Parameters<typeof logLacksEntry>[0] {
   const contains = (entry: EntryId): boolean => log[entry.index - 1]?.term === entry.term;
-  return { compacted: { index, term: log[index - 1]?.term ?? 0 }, contains } as Parameters<typeof logLacksEntry>[0];
+  return { compacted: { index, term: log[index - 1]?.term ?? 0 }, contains } as Parameters<
+    typeof logLacksEntry
+  >[0];
 }

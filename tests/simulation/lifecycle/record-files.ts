@@ -20,8 +20,8 @@ export async function checkRecordFiles(record: MemberRecord, isSeparateNode: boo
     const directory = join(root, "data");
     if (isSeparateNode) writeRecord(directory, record);
     else await writeMemberRecord(directory, record);
-    const [written, read] = [record, (isSeparateNode ? readRecord : readMemberRecord)(directory)].map((version) =>
-      jsonWithIds(version),
+    const [written, read] = [record, (isSeparateNode ? readRecord : readMemberRecord)(directory)].map(
+      (version) => jsonWithIds(version),
     );
     check(
       isDeepStrictEqual(JSON.parse(written!), JSON.parse(read!)),

@@ -95,7 +95,10 @@ export class RecoverCommand {
 
   #respond(question: RecoveryQuery): void {
     const response = "survey" in question ? readWitness(this.machine, question.survey) : this.#survey();
-    this.#progress = { ...this.#progress, responses: { ...this.#progress.responses, [question.about]: response } };
+    this.#progress = {
+      ...this.#progress,
+      responses: { ...this.#progress.responses, [question.about]: response },
+    };
   }
 
   #survey(): Survey {

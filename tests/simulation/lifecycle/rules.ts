@@ -6,13 +6,18 @@ import type { Node, NodeMachine } from "./node";
 import { check } from "./violation";
 
 /** Checks that no empty cluster is bootstrapped beside a known one. */
-export function checkBootstrap(initialMember: NodeMachine, { agreement }: MemberRecord, seenMachines: readonly NodeMachine[]): void {
+export function checkBootstrap(
+  initialMember: NodeMachine,
+  { agreement }: MemberRecord,
+  seenMachines: readonly NodeMachine[],
+): void {
   const { world, flags, name } = initialMember;
   const isFollowing = world.machines.some(({ disk }) => disk.record.agreement === agreement);
   if (agreement === undefined || isFollowing) return;
   // A clone has the name of an initial member that says it is empty.
   const hasOnlyCopy = (candidate: NodeMachine): boolean =>
-    candidate.disk.data !== undefined && !world.machines.some((other) => other !== candidate && other.name === candidate.name);
+    candidate.disk.data !== undefined &&
+    !world.machines.some((other) => other !== candidate && other.name === candidate.name);
   const existingMember =
     [
       ...world.network.callersOf(initialMember),
@@ -28,7 +33,9 @@ export function checkFirstStart(machine: NodeMachine, memberId: MemberId, lineag
   const peersThatKnowIt = machine
     .linkedNodes()
     .filter((node) => isSameCluster(node.lineage, lineage) && node.data.origin?.voters.has(memberId));
-  for (const { membership, machine: other } of peersThatKnowIt.filter(({ data }) => data.origin!.hasRaftGuarantees)) {
+  for (const { membership, machine: other } of peersThatKnowIt.filter(
+    ({ data }) => data.origin!.hasRaftGuarantees,
+  )) {
     const hasPublished = membership.members.some(
       ({ id, clientUrls }) => id === memberId && clientUrls.length > 0,
     );
@@ -47,7 +54,11 @@ export function checkFirstStart(machine: NodeMachine, memberId: MemberId, lineag
  * @param admitting The leader that would admit the member again.
  * @param isYielding True if that leader is of another cluster.
  */
-export function checkQuarantine({ disk, name, world }: NodeMachine, admitting: Node, isYielding: boolean): void {
+export function checkQuarantine(
+  { disk, name, world }: NodeMachine,
+  admitting: Node,
+  isYielding: boolean,
+): void {
   const { data, corruption, record } = disk;
   if (data?.origin === undefined || corruption !== undefined) return;
   const { origin } = data;
@@ -64,9 +75,14 @@ export function checkQuarantine({ disk, name, world }: NodeMachine, admitting: N
   }
   // A recovery commits entries that no client has seen acknowledged. They are lost again if it is cancelled.
   const initialWrites = world.recoveries.find((recovery) => recovery.origin === origin)?.writes ?? 0n;
-  const unacknowledged = origin.replaces.reduce((writes, former) => writes & ~former.acknowledged, initialWrites);
+  const unacknowledged = origin.replaces.reduce(
+    (writes, former) => writes & ~former.acknowledged,
+    initialWrites,
+  );
   const own =
-    lastEntry(data).writes & origin.acknowledged & ~(record.cancellation.state === "cancelled" ? unacknowledged : 0n);
+    lastEntry(data).writes &
+    origin.acknowledged &
+    ~(record.cancellation.state === "cancelled" ? unacknowledged : 0n);
   const survivingStates = [
     lastEntry(admitting.data),
     ...world.recoveries.filter((recovery) => recovery.origin.replaces.includes(origin)),
@@ -77,7 +93,9 @@ export function checkQuarantine({ disk, name, world }: NodeMachine, admitting: N
   );
   const isSound = origin.hasRaftGuarantees && admitting.data.origin!.hasRaftGuarantees;
   check(
-    extraWrites !== undefined || !isSound || survivingStates.some(({ writes }) => includesWrites(writes, own)),
+    extraWrites !== undefined ||
+      !isSound ||
+      survivingStates.some(({ writes }) => includesWrites(writes, own)),
     () => `${name} sets aside writes that the recovered cluster lacks, and doesn't say so`,
   );
 }
@@ -93,7 +111,10 @@ export function checkYieldLosesNothing(
   const intent = storedRecoveryIntent(record);
   const origin = data?.origin;
   if (origin?.hasRaftGuarantees !== true || corruption !== undefined) return;
-  const until = Math.max(-1, ...world.confirmedLosses.flatMap((loss) => (loss.origin === origin ? loss.until : [])));
+  const until = Math.max(
+    -1,
+    ...world.confirmedLosses.flatMap((loss) => (loss.origin === origin ? loss.until : [])),
+  );
   const initialWrites = (cluster: Origin | undefined): bigint =>
     world.recoveries.find((recovery) => recovery.origin === cluster)?.writes ?? 0n;
   const elsewhere = initialWrites(origin) | initialWrites(intent && world.originsOf(intent.lineage)[0]);
@@ -103,7 +124,8 @@ export function checkYieldLosesNothing(
   });
   check(
     unconfirmedWrite === undefined,
-    () => `${name} gives way with a write of ${unconfirmedWrite!.wroteAt} ms, whose loss nobody has confirmed`,
+    () =>
+      `${name} gives way with a write of ${unconfirmedWrite!.wroteAt} ms, whose loss nobody has confirmed`,
   );
 }
 
@@ -153,7 +175,9 @@ export class RivalReportCheck {
       node.machine.flags.cluster === other.machine.flags.cluster &&
       network.callersOf(node.machine).includes(other.machine);
     const unreporting = led.filter(
-      (candidate) => !candidate.machine.otherCluster && led.some((other) => meet(candidate, other) || meet(other, candidate)),
+      (candidate) =>
+        !candidate.machine.otherCluster &&
+        led.some((other) => meet(candidate, other) || meet(other, candidate)),
     );
     this.#since = new Map(unreporting.map((node) => [node, this.#since.get(node) ?? now]));
     for (const [{ machine }, since] of this.#since)

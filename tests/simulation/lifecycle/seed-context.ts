@@ -105,7 +105,10 @@ export class SeedContext {
   }
 
   /** Returns what each initial member of this cluster creates. */
-  bootstrapData({ clusterId, mark }: ClusterIdentity, { initialMembers }: Flags): Pick<NodeData, "origin" | "log"> {
+  bootstrapData(
+    { clusterId, mark }: ClusterIdentity,
+    { initialMembers }: Flags,
+  ): Pick<NodeData, "origin" | "log"> {
     const key = `${clusterId} ${mark}`;
     const bootstrap = this.#bootstraps.get(key) ?? {
       origin: this.newOrigin("founded"),

@@ -27,7 +27,10 @@ export class Staging {
     if (world.declaresCopiesMoved) world.confirmLoss([origin], Infinity);
     this.machines = originals.map(({ flags, disk, url }, index) => {
       const movedFrom = world.declaresCopiesMoved ? url : undefined;
-      const copy = world.addMachine({ ...flags, seedPeerUrls: givenPeers, movedFrom, forceNewCluster: false }, givenPeers[index]);
+      const copy = world.addMachine(
+        { ...flags, seedPeerUrls: givenPeers, movedFrom, forceNewCluster: false },
+        givenPeers[index],
+      );
       copy.disk = {
         ...copyDisk(disk),
         data: { ...disk.data!, origin },
@@ -44,11 +47,15 @@ export class Staging {
   static of(world: World, { node }: Machine): Staging | undefined {
     const leader = node?.leader;
     if (world.isSeparateNode || leader === undefined) return undefined;
-    const originals = world.machines.filter((machine) => machine.node && leader.acknowledging().includes(machine.node));
+    const originals = world.machines.filter(
+      (machine) => machine.node && leader.acknowledging().includes(machine.node),
+    );
     const isComplete = leader.membership.members.every(({ id, peerUrls }) =>
       originals.some(
         (original) =>
-          original.node?.id === id && original.url === peerUrls[0] && original.disk.data!.commit === leader.data.log.length,
+          original.node?.id === id &&
+          original.url === peerUrls[0] &&
+          original.disk.data!.commit === leader.data.log.length,
       ),
     );
     return isComplete ? new Staging(world, originals) : undefined;

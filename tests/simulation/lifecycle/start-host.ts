@@ -92,7 +92,9 @@ export class StartHost implements LifecycleHost {
   flags(): Flags {
     const { flags, world } = this.machine;
     // Nobody can call before the first cluster. Without that wait, more of the accidents meet a cluster that runs.
-    return world.origins.length === 0 && flags.initialMembers.length > 1 ? { ...flags, incomingWaitMs: 0 } : flags;
+    return world.origins.length === 0 && flags.initialMembers.length > 1
+      ? { ...flags, incomingWaitMs: 0 }
+      : flags;
   }
 
   readDirectory(): DiskState {
@@ -149,7 +151,8 @@ export class StartHost implements LifecycleHost {
     const isFollowing =
       storedRecoveryIntent(record)?.isSource === false && disk.record.recovery.state !== "applying";
     if (isRetiring || isFollowing) checkYieldLosesNothing(this.machine, record);
-    if (record.agreement !== disk.record.agreement) checkBootstrap(this.machine, record, [...this.seenMachines]);
+    if (record.agreement !== disk.record.agreement)
+      checkBootstrap(this.machine, record, [...this.seenMachines]);
     storeRecord(disk, record, formerId);
     await this.#afterChange("writes", record);
   }
@@ -191,7 +194,10 @@ export class StartHost implements LifecycleHost {
     const isOfRestore = (other: NodeMachine): boolean =>
       (other.disk.etcd?.data ?? other.disk.data)?.origin === data.origin;
     const others = (): number => world.network.linked(machine).filter(isOfRestore).length;
-    while (identity.forced === undefined && (1 + others()) * 2 <= lastAppliedEntry(data).membership.members.length)
+    while (
+      identity.forced === undefined &&
+      (1 + others()) * 2 <= lastAppliedEntry(data).membership.members.length
+    )
       await this.#waitFor({ text: "waiting for a takeover", remedy: { kind: "restore-majority" } });
     const lineage = { clusterId: data.clusterId, mark, ancestors: [] };
     Object.assign(disk, {
@@ -251,7 +257,8 @@ export class StartHost implements LifecycleHost {
     const { name, cluster, seedPeerUrls: peers } = flags;
     const { record } = disk;
     check(disk.data === undefined, () => `${name} restores a backup over its data`);
-    const memberId = flags.initialMembers.find((initialMember) => initialMember.name === name)!.id as MemberId;
+    const memberId = flags.initialMembers.find((initialMember) => initialMember.name === name)!
+      .id as MemberId;
     const clusterId = record.agreement!.clusterId << 8n;
     const lineage = { clusterId, mark: 1, ancestors: [] };
     checkFirstStart(this.machine, memberId, lineage);
@@ -259,7 +266,14 @@ export class StartHost implements LifecycleHost {
     await this.#afterChange("makes room for the backup");
     const identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true } as const;
     disk.record = markActive({ ...record, identity, lineage });
-    disk.data = { memberId, clusterId, ...world.bootstrapData(lineage, flags), commit: 1, term: 1, starts: 0 };
+    disk.data = {
+      memberId,
+      clusterId,
+      ...world.bootstrapData(lineage, flags),
+      commit: 1,
+      term: 1,
+      starts: 0,
+    };
     await this.#afterChange("restores the initial backup");
   }
 
@@ -278,14 +292,18 @@ export class StartHost implements LifecycleHost {
       case "initialMembers":
         this.initialMemberId = question.self;
         return {
-          initialMembers: machine.queryInitialMembers(machine.flags.initialMembers.filter(({ id }) => id !== question.self)),
+          initialMembers: machine.queryInitialMembers(
+            machine.flags.initialMembers.filter(({ id }) => id !== question.self),
+          ),
         };
       case "notices":
         for (const node of machine.linkedNodes()) this.seenMachines.add(node.machine);
         return { notices: machine.linkedNodes().map(({ notice }) => notice) };
       case "members": {
         const nodeWithLeader = machine.linkedNodes().find(({ leader }) => leader?.isLeader);
-        return { members: nodeWithLeader === undefined ? "unconfirmed" : toMemberList(nodeWithLeader.leader!) };
+        return {
+          members: nodeWithLeader === undefined ? "unconfirmed" : toMemberList(nodeWithLeader.leader!),
+        };
       }
       case "reports":
         return {
@@ -310,9 +328,13 @@ export class StartHost implements LifecycleHost {
       case "dryRun":
       case "admission": {
         const { about, leader, request } = question;
-        this.#admittingLeader = machine.linkedNodes().find(({ id, isLeader: leads }) => id === leader.sender && leads);
+        this.#admittingLeader = machine
+          .linkedNodes()
+          .find(({ id, isLeader: leads }) => id === leader.sender && leads);
         const verdict = this.#admittingLeader?.judge(machine, request, about === "dryRun") ?? NO_RESPONSE;
-        return about === "dryRun" ? { dryRun: verdict } : { admission: { ...verdict, requestedId: request.id } };
+        return about === "dryRun"
+          ? { dryRun: verdict }
+          : { admission: { ...verdict, requestedId: request.id } };
       }
       case "ownData":
         return { ownData: this.#measure(question) };

@@ -28,14 +28,18 @@ export function clusterNameOf({ disk, flags }: Machine): string {
 /** @param local The copies that this machine can read. The first one names the members. */
 export function surveyFrom(machine: Machine, local: readonly DataCopy[]): SurveyWithCopies {
   if (local.length === 0)
-    return { dataCopies: new Map(), survey: { members: [], copies: [], gaps: [], memberWithLeader: undefined, running: [] } };
+    return {
+      dataCopies: new Map(),
+      survey: { members: [], copies: [], gaps: [], memberWithLeader: undefined, running: [] },
+    };
   const own = local[0]!.disk.data!;
   const node = local[0] === machine ? machine.node : undefined;
   const listed = node?.membership ?? lastEntry(own).membership;
   // A member that runs asks the others through its broker, and the list of the most up-to-date copy counts.
   const responsivePeers =
-    node?.peers().filter(({ id, data }) => data.commit > 0 && listed.members.some((member) => member.id === id)) ??
-    [];
+    node
+      ?.peers()
+      .filter(({ id, data }) => data.commit > 0 && listed.members.some((member) => member.id === id)) ?? [];
   const [mostUpToDate] = [...(node ? [node] : []), ...responsivePeers].sort((a, b) =>
     compareLogEnds(endOf(b.data), endOf(a.data)),
   );
@@ -60,13 +64,24 @@ export function surveyFrom(machine: Machine, local: readonly DataCopy[]): Survey
   const witnessObjects = Object.values(pickWitnessKeys(configuration));
   return {
     dataCopies: holders,
-    survey: { members, joint, witnessObjects, copies, gaps, memberWithLeader: led, running: nodes.map(({ id }) => id) },
+    survey: {
+      members,
+      joint,
+      witnessObjects,
+      copies,
+      gaps,
+      memberWithLeader: led,
+      running: nodes.map(({ id }) => id),
+    },
   };
 }
 
 function describeForSurvey(dataCopy: DataCopy, directory: string | undefined): SurveyedCopy {
   const stored = dataCopy.disk.data!.compacted === undefined ? "whole" : "compacted";
-  const description = describeCopy(dataCopy, dataCopy instanceof Machine && dataCopy.node ? "running" : stored);
+  const description = describeCopy(
+    dataCopy,
+    dataCopy instanceof Machine && dataCopy.node ? "running" : stored,
+  );
   // The model has no short logs. A corrupt state, too, keeps a log from going on in place.
   const copy = { ...description, isLogShort: dataCopy.disk.corruption !== undefined };
   return directory !== undefined && dataCopy.kind !== "backup" ? { ...copy, directory } : copy;

@@ -31,7 +31,10 @@ export class World extends SeedContext {
     this.autoHeal = randomChance(this.prng, 0.7);
     this.hasInitialBackup = !this.hasIdsInFlags && args[0] % 5 === 0;
     const count = randomPick(this.prng, this.hasWitness ? [1, 2, 2, 2, 2, 3, 4, 4] : [1, 1, 3, 3, 3, 5]);
-    this.initialMembers = Array.from({ length: count }, (_, index) => ({ id: BigInt(index + 1), name: `m${index + 1}` }));
+    this.initialMembers = Array.from({ length: count }, (_, index) => ({
+      id: BigInt(index + 1),
+      name: `m${index + 1}`,
+    }));
     const givenPeers = this.initialMembers.map(({ name }) => this.urlOf(name));
     for (const { id } of this.initialMembers)
       this.addMachine(this.hasIdsInFlags ? nodeFlags(id) : { seedPeerUrls: givenPeers }).start();
@@ -52,7 +55,14 @@ export class World extends SeedContext {
     const url = address ?? this.urlOf(name);
     const { initialMembers, autoHeal, hasInitialBackup } = this;
     const machine = new Machine(this, url, {
-      ...{ name, cluster: CLUSTER, explicitCluster: undefined, explicitIds: undefined, initialMembers, without: [] },
+      ...{
+        name,
+        cluster: CLUSTER,
+        explicitCluster: undefined,
+        explicitIds: undefined,
+        initialMembers,
+        without: [],
+      },
       ...{ whenEmpty: "found", mustJoin: false, requestedRole: "return", autoHeal, forceNewCluster: false },
       ...{
         hasInitialBackup,
@@ -61,7 +71,8 @@ export class World extends SeedContext {
         joinWaitMs: 10_000,
       },
       deriveClusterId: (directories) => 2n * BigInt(deriveLineageMark(directories)),
-      brokerClusterName: (cluster, clusterId) => (clusterId % 2n === 1n ? `${cluster}~${hexId(clusterId)}` : cluster),
+      brokerClusterName: (cluster, clusterId) =>
+        clusterId % 2n === 1n ? `${cluster}~${hexId(clusterId)}` : cluster,
       isSeparateNode: this.isSeparateNode,
       ...(this.isSeparateNode && onSharedBrokers(CLUSTER)),
       ...flags,

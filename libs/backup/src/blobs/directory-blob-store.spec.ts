@@ -53,7 +53,9 @@ describe("DirectoryBlobStore", () => {
     const path = fresh();
     await using store = await DirectoryBlobStore.open(path, link);
     const contents = Array.from({ length: 8 }, (_, at) => Buffer.alloc(100_000, `${at}`));
-    const written = await Promise.allSettled(contents.map((content) => store.write("a/b", streamOfChunks(content))));
+    const written = await Promise.allSettled(
+      contents.map((content) => store.write("a/b", streamOfChunks(content))),
+    );
     const winners = contents.filter((_, at) => written[at]!.status === "fulfilled");
     expect(winners).toHaveLength(1);
     expect((await contentOf(store, "a/b")).equals(winners[0]!)).toBe(true);

@@ -125,7 +125,10 @@ export class DirectoryBlobStore implements BlobStore {
     }
   }
 
-  async *list(prefix: string, onSkipped?: (directory: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
+  async *list(
+    prefix: string,
+    onSkipped?: (directory: BlobUnreadableError) => void,
+  ): AsyncGenerator<BlobInfo> {
     checkBlobPrefix(prefix);
     yield* await new DirectoryListing(this.location, prefix, onSkipped).blobs();
   }
@@ -138,7 +141,10 @@ export class DirectoryBlobStore implements BlobStore {
       await syncDirectories(dirname(path), dirname(path)).catch(ignoreDiskFull).catch(ignoreMissing);
       // Above the blob's own directory, the top directory stays: new blobs get its owner.
       let directory = dirname(name);
-      while ((await removeIfEmpty(this.location, join(this.location, directory))) && dirname(directory).includes("/"))
+      while (
+        (await removeIfEmpty(this.location, join(this.location, directory))) &&
+        dirname(directory).includes("/")
+      )
         directory = dirname(directory);
     });
   }
@@ -148,7 +154,10 @@ export class DirectoryBlobStore implements BlobStore {
       let swept = 0;
       for (const path of await this.#olderThan(ageMs, UNFINISHED_DIRECTORY)) {
         const file = basename(path);
-        if (UNFINISHED_FILE.exec(file)?.groups!["folder"] !== directory && !isUnfinishedWithoutDirectory(file))
+        if (
+          UNFINISHED_FILE.exec(file)?.groups!["folder"] !== directory &&
+          !isUnfinishedWithoutDirectory(file)
+        )
           continue;
         if (await unlink(path).then(() => true, ignoreFileError)) swept += 1;
       }
@@ -182,7 +191,11 @@ export class DirectoryBlobStore implements BlobStore {
   }
 
   /** Errors of `content` are passed on. After any error the file is deleted. */
-  async #writeUnfinishedFile(path: string, content: AsyncIterable<Uint8Array>, owner: Owner | undefined): Promise<number> {
+  async #writeUnfinishedFile(
+    path: string,
+    content: AsyncIterable<Uint8Array>,
+    owner: Owner | undefined,
+  ): Promise<number> {
     const file = await this.#withStoreError(() =>
       this.#createInDirectory(UNFINISHED_DIRECTORY, owner, () => createFile(path, owner)),
     );
@@ -204,7 +217,11 @@ export class DirectoryBlobStore implements BlobStore {
   }
 
   /** Creates a file in a directory. Until then the directory may be empty, so a `delete` may remove it. Then it is created again. */
-  async #createInDirectory<T>(directory: string, owner: Owner | undefined, create: () => Promise<T>): Promise<T> {
+  async #createInDirectory<T>(
+    directory: string,
+    owner: Owner | undefined,
+    create: () => Promise<T>,
+  ): Promise<T> {
     for (let attempt = 1; ; attempt += 1) {
       try {
         await (owner === undefined

@@ -21,7 +21,8 @@ beforeEach(async () => {
   if (IS_ROOT) process.seteuid!(USER);
   path = mkdtempSync(join(tmpdir(), "quorate-blobs-"));
   store = new DeferredBlobStore({ location: path, open: () => DirectoryBlobStore.open(path) });
-  for (const name of ["a/1/data", "a/2/data", "a/3/data"]) await store.write(name, streamOfChunks(Buffer.from(name)));
+  for (const name of ["a/1/data", "a/2/data", "a/3/data"])
+    await store.write(name, streamOfChunks(Buffer.from(name)));
 });
 afterEach(() => {
   jest.restoreAllMocks();
@@ -65,7 +66,11 @@ describe("the listing of a directory", () => {
     mkdirSync(join(path, "lost+found"));
     lock("lost+found");
     writeFileSync(join(path, "a/1/data (copy)"), "");
-    expect((await listBlobs(store, "")).map(({ name }) => name)).toEqual(["a/1/data", "a/2/data", "a/3/data"]);
+    expect((await listBlobs(store, "")).map(({ name }) => name)).toEqual([
+      "a/1/data",
+      "a/2/data",
+      "a/3/data",
+    ]);
   });
 
   it.each([0, 0o400])("names a directory with the mode %d as skipped, or else fails", async (mode) => {

@@ -25,7 +25,9 @@ export class DirectoryListing {
   }
 
   async #walk(directory: string, blobs: BlobInfo[]): Promise<void> {
-    const content = await this.#readDirectory(directory).catch((error: unknown) => this.#skip(directory, error));
+    const content = await this.#readDirectory(directory).catch((error: unknown) =>
+      this.#skip(directory, error),
+    );
     for (const blob of content?.blobs ?? []) blobs.push(blob);
     for (const inner of content?.directories ?? []) await this.#walk(inner, blobs);
   }
@@ -35,7 +37,9 @@ export class DirectoryListing {
     const blobs: BlobInfo[] = [];
     const directories: string[] = [];
     // With the trailing dot, a directory with read but no execute permission fails here. Otherwise the error would be blamed on each of its subdirectories.
-    const entries = await readdir(`${join(place, directory)}/.`, { withFileTypes: true }).catch(ignoreMissing);
+    const entries = await readdir(`${join(place, directory)}/.`, { withFileTypes: true }).catch(
+      ignoreMissing,
+    );
     for (const entry of entries ?? []) {
       const name = directory === "" ? entry.name : `${directory}/${entry.name}`;
       if (!isBlobName(name)) continue;

@@ -19,7 +19,11 @@ function isRoot(): boolean {
  *
  * @param unfinished The directory in which the blob is written before it gets its name.
  */
-export async function ownerOfNewBlob(root: string, name: string, unfinished: string): Promise<Owner | undefined> {
+export async function ownerOfNewBlob(
+  root: string,
+  name: string,
+  unfinished: string,
+): Promise<Owner | undefined> {
   if (!isRoot()) return undefined;
   let owner = await stat(root).catch(ignoreMissing);
   const directories = pathPrefixes(dirname(name));

@@ -273,7 +273,9 @@ describe("a server that refuses", () => {
   it("is told to abort an upload that failed", async () => {
     reply = [403, ""];
     await using store = await openBucket();
-    await expect(store.write("a", streamOfChunks(Buffer.alloc(PART_BYTES + 1)))).rejects.toThrow(BlobStoreError);
+    await expect(store.write("a", streamOfChunks(Buffer.alloc(PART_BYTES + 1)))).rejects.toThrow(
+      BlobStoreError,
+    );
     expect(requests.at(-1)).toMatch(/^DELETE \/backups\/a\?.*uploadId=u1/);
   });
 });

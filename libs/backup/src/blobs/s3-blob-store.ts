@@ -223,7 +223,11 @@ export class S3BlobStore implements BlobStore {
     return new BlobUnreadableError(this.location, name, this.bucket.describeError(error), error.cause);
   }
 
-  async #upload(name: string, firstParts: readonly Buffer[], remainingParts: AsyncIterable<Buffer>): Promise<void> {
+  async #upload(
+    name: string,
+    firstParts: readonly Buffer[],
+    remainingParts: AsyncIterable<Buffer>,
+  ): Promise<void> {
     const { UploadId } = await this.bucket.send(new CreateMultipartUploadCommand(this.bucket.object(name)));
     const upload = { ...this.bucket.object(name), UploadId };
     const Parts: CompletedPart[] = [];

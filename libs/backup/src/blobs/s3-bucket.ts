@@ -138,13 +138,18 @@ export class S3Bucket implements AsyncDisposable {
     } catch (error) {
       await bucket[Symbol.asyncDispose]();
       const advice = connectionHint(config);
-      if (hasCode(error, NOT_FOUND_CODES)) throw new BlobStoreError(bucket.location, `there is no such bucket${advice}`);
+      if (hasCode(error, NOT_FOUND_CODES))
+        throw new BlobStoreError(bucket.location, `there is no such bucket${advice}`);
       const failure = (error as Error).cause as Failure;
       const region = failure.$response?.headers["x-amz-bucket-region"];
       if (maySwitchRegion && region && region !== config.region)
         return await S3Bucket.#openAt({ ...config, region }, limits, retryTracker, false);
       if (advice === "") throw error;
-      throw new BlobStoreError(bucket.location, `${describeFailure(failure, limits.idleMs)}${advice}`, failure);
+      throw new BlobStoreError(
+        bucket.location,
+        `${describeFailure(failure, limits.idleMs)}${advice}`,
+        failure,
+      );
     }
   }
 
@@ -402,7 +407,9 @@ export function isForbidden(error: unknown): boolean {
 function isTemporary(failure: Failure): boolean {
   const signs = [failure.name, failure.code, failure.$response?.statusCode];
   return (
-    isTransientError(failure) || isThrottlingError(failure) || signs.some((sign) => TRANSIENT_CODES.includes(sign))
+    isTransientError(failure) ||
+    isThrottlingError(failure) ||
+    signs.some((sign) => TRANSIENT_CODES.includes(sign))
   );
 }
 

@@ -53,7 +53,10 @@ const EXCHANGE_LIMITS = { connectionTimeout: 5000, requestTimeout: 15_000, throw
  *
  * @throws {BlobStoreError}
  */
-export async function resolveS3Config(url: URL, warn: (text: string) => void = () => undefined): Promise<S3Config> {
+export async function resolveS3Config(
+  url: URL,
+  warn: (text: string) => void = () => undefined,
+): Promise<S3Config> {
   const { env } = process;
   const displayUrl = `s3://${url.host}${url.pathname}`;
   const problem = s3AddressProblem(url);
@@ -93,7 +96,8 @@ function unescaped(escapes: string): string {
 /** Returns the path that comes before the bucket in each request. Some providers show an endpoint with the bucket in it. */
 function endpointBasePath(endpoint: URL, bucket: string, warn: (text: string) => void): string {
   const path = endpoint.pathname.replace(/\/+$/, "");
-  if (path === "" || (path.split("/")[1] !== bucket && !AMAZON_GLOBAL_HOSTS.includes(endpoint.host))) return path;
+  if (path === "" || (path.split("/")[1] !== bucket && !AMAZON_GLOBAL_HOSTS.includes(endpoint.host)))
+    return path;
   warn(
     `the path ${path} of the S3 endpoint is ignored: bucket and prefix come from s3://BUCKET/PREFIX. Use ${endpoint.origin}`,
   );

@@ -19,7 +19,12 @@ let homeFilesOverride: ProfileFiles | undefined;
 /** Returns the default profile files, which are used unless environment variables name others. */
 export function homeProfileFiles(): ProfileFiles {
   const directory = join(process.env["HOME"] ?? homedir(), ".aws");
-  return homeFilesOverride ?? { filepath: join(directory, "credentials"), configFilepath: join(directory, "config") };
+  return (
+    homeFilesOverride ?? {
+      filepath: join(directory, "credentials"),
+      configFilepath: join(directory, "config"),
+    }
+  );
 }
 
 /** Overrides the default profile files, for a process that changes its user and then can't read its home directory. */

@@ -17,6 +17,7 @@ const TRANSIENT_KMS_ERROR_CODE = /throttl|limit|timeout|unavailable|internal/i;
  */
 export function refusesOneObject(error: unknown): boolean {
   const { name = "", $response } = ((error as Error).cause ?? {}) as Partial<Failure>;
-  if (KMS_ERROR_CODE.test(name)) return !TRANSIENT_KMS_ERROR_CODE.test(name) && ($response?.statusCode ?? 500) < 500;
+  if (KMS_ERROR_CODE.test(name))
+    return !TRANSIENT_KMS_ERROR_CODE.test(name) && ($response?.statusCode ?? 500) < 500;
   return name === "InvalidObjectState" || (isForbidden(error) && !CREDENTIAL_ERROR_CODES.includes(name));
 }

@@ -21,7 +21,11 @@ const chainManifestSchema = z.looseObject({
   version: z.string(),
   marks: z.array(z.strictObject({ time: count, revision: count })),
 });
-const streamManifestSchema = z.looseObject({ formatVersion: z.literal(3), id: z.string(), lineageText: z.string() });
+const streamManifestSchema = z.looseObject({
+  formatVersion: z.literal(3),
+  id: z.string(),
+  lineageText: z.string(),
+});
 
 /** Returns the JSON of a manifest with today's fields. What is invalid stays as it is, and today's schema refuses it. */
 export function upgradeManifest(json: unknown): { readonly json: unknown; readonly label?: HistoryLabel } {

@@ -25,7 +25,12 @@ export class VirtualTime implements Clock, Scheduler {
   }
 
   setTimer(delayMs: number, task: () => void): Timer {
-    const scheduled: ScheduledTask = { dueAt: this.#now + Math.max(0, delayMs), sequence: this.#nextSequence, task, cancelled: false };
+    const scheduled: ScheduledTask = {
+      dueAt: this.#now + Math.max(0, delayMs),
+      sequence: this.#nextSequence,
+      task,
+      cancelled: false,
+    };
     this.#nextSequence += 1;
     this.#push(scheduled);
     return {
@@ -77,7 +82,8 @@ export class VirtualTime implements Clock, Scheduler {
     for (let index = 0; ;) {
       let earlierChild = index * 2 + 1;
       if (earlierChild >= heap.length) break;
-      if (earlierChild + 1 < heap.length && runsBefore(heap[earlierChild + 1]!, heap[earlierChild]!)) earlierChild += 1;
+      if (earlierChild + 1 < heap.length && runsBefore(heap[earlierChild + 1]!, heap[earlierChild]!))
+        earlierChild += 1;
       if (!runsBefore(heap[earlierChild]!, last)) break;
       heap[index] = heap[earlierChild]!;
       heap[earlierChild] = last;

@@ -53,7 +53,10 @@ export function writeSecretList(
   const lines = files.map((file) => `${admitted.includes(file) ? "admitted" : "removed"} ${file}`);
   writeFileSync(join(directory, LIST_FILE), [...lines.sort(), LIST_END, ""].join("\n"));
   return files
-    .filter((file) => existingFiles.includes(file) && !admitted.includes(file) && previousList.get(file) !== "removed")
+    .filter(
+      (file) =>
+        existingFiles.includes(file) && !admitted.includes(file) && previousList.get(file) !== "removed",
+    )
     .map((file) => join(directory, file));
 }
 
@@ -75,7 +78,8 @@ export function readApplicationLogins(
     throw new BrokerAccessError(
       `--nats-clients: ${directory} has no ${LIST_FILE}, which says who is admitted and who is removed. Run quorate broker-config --clients, and copy all of credentials/`,
     );
-  for (const file of existingFiles) if (CLIENT_SECRET_FILE.test(file) && !list?.has(file)) onUnlisted?.(join(directory, file));
+  for (const file of existingFiles)
+    if (CLIENT_SECRET_FILE.test(file) && !list?.has(file)) onUnlisted?.(join(directory, file));
   const files = existingFiles.filter((file) => list?.get(file) === "admitted");
   const names = new Set(files.flatMap((file) => CLIENT_SECRET_FILE.exec(file)?.[1] ?? []));
   const areAllRemoved = list !== undefined && list.size > 0 && ![...list.values()].includes("admitted");
@@ -85,7 +89,9 @@ export function readApplicationLogins(
     );
   const admins = files.flatMap((file): BrokerLogin[] => {
     const name = ADMIN_SECRET_FILE.exec(file)?.[1];
-    return name === undefined ? [] : [{ name, roles: ["admin"], ...readBrokerIdentity(join(directory, file)) }];
+    return name === undefined
+      ? []
+      : [{ name, roles: ["admin"], ...readBrokerIdentity(join(directory, file)) }];
   });
   const applications = [...names].map((name): BrokerLogin => ({
     name,
@@ -110,7 +116,9 @@ export function readSecretList(directory: string): SecretList | undefined {
     );
   if (text === undefined) return undefined;
   // Another line may admit the application that this one removes.
-  const malformedLine = linesWithoutComments(text).find((line) => /removed/i.test(line) && !LIST_LINE.test(line));
+  const malformedLine = linesWithoutComments(text).find(
+    (line) => /removed/i.test(line) && !LIST_LINE.test(line),
+  );
   if (malformedLine !== undefined)
     throw new BrokerAccessError(
       `--nats-clients: ${join(directory, LIST_FILE)} has the line "${printable(malformedLine)}", which is not like "removed client-NAME.nkey". Correct it, or run quorate broker-config again`,

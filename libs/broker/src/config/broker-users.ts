@@ -30,7 +30,17 @@ export interface BrokerUsers {
 /** No user may use a subject that begins with this token. */
 export const REFUSED_PREFIX = "not-your-inbox";
 /** The groups of public subjects to which only services may subscribe. */
-const REQUEST_GROUPS = ["kv", "lease", "auth", "lock", "election", "cluster", "maintenance", "watch", "audit"];
+const REQUEST_GROUPS = [
+  "kv",
+  "lease",
+  "auth",
+  "lock",
+  "election",
+  "cluster",
+  "maintenance",
+  "watch",
+  "audit",
+];
 
 /**
  * Returns the users and permissions for the configuration of nats-server 2.9 and newer. All users are in one account, so only
@@ -46,7 +56,11 @@ export function formatBrokerUsers({
   anonymousEventPrefixes: eventPrefixes,
 }: BrokerUsers): string {
   const users = formatLogins(cluster, logins);
-  const { publish, subscribe } = brokerPermissions(cluster, { roles: ["client"], user: undefined, eventPrefixes });
+  const { publish, subscribe } = brokerPermissions(cluster, {
+    roles: ["client"],
+    user: undefined,
+    eventPrefixes,
+  });
   const guardedInbox = { subject: `${new Subjects(cluster).inbox(ANONYMOUS_USER)}.>`, queue: "any" } as const;
   const anonymous = formatUser(
     "connections without credentials: client",
@@ -77,7 +91,9 @@ export function formatAccountUsers(cluster: ClusterName, logins: readonly Broker
 
 /** Returns the subject token that identifies the user's inboxes. */
 export function inboxTokenOf(identity: BrokerIdentity): string {
-  return "user" in identity ? inboxTokenForUser(identity.user) : (identity.login ?? inboxTokenForKey(identity.publicKey));
+  return "user" in identity
+    ? inboxTokenForUser(identity.user)
+    : (identity.login ?? inboxTokenForKey(identity.publicKey));
 }
 
 function formatLogins(cluster: ClusterName, logins: readonly BrokerLogin[]): string[] {
@@ -109,7 +125,11 @@ export function formatDevelopmentUsers(cluster: string, serviceKey: string, pass
     ],
   });
   const noPublish = ["event.>", "audit.>", "backup.event.>", "inbox.*.*.r.*", "inbox.*.*.i.*"];
-  const noSubscribe = [...REQUEST_GROUPS.map((group) => `${group}.>`), "backup.*", `inbox.${inboxTokenForKey(serviceKey)}.>`];
+  const noSubscribe = [
+    ...REQUEST_GROUPS.map((group) => `${group}.>`),
+    "backup.*",
+    `inbox.${inboxTokenForKey(serviceKey)}.>`,
+  ];
   return formatAuthorization([
     `    { nkey: ${quoted(serviceKey)} }`,
     `    { user: ${quoted(ANONYMOUS_USER)}, password: ${quoted(password)}, permissions {`,

@@ -33,7 +33,9 @@ function chooseSourceAddress(peerUrl: string, own: PeerCaller["own"]): string | 
   const isLocal = isLocalUrl(peerUrl);
   const isOwnAddress = (host: string): boolean =>
     (isLocal && process.platform === "linux") ||
-    Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host));
+    Object.values(networkInterfaces()).some((addresses) =>
+      addresses?.some(({ address }) => address === host),
+    );
   return (own.initialAdvertisePeerUrls ?? own.listenPeerUrls)
     .filter((url) => socketPathOf(url) === undefined && isLocalUrl(url) === isLocal)
     .map((url) => parseListenUrl(url).host)

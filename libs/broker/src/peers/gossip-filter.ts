@@ -56,7 +56,8 @@ export class GossipFilter extends Transform {
       offset = end;
     }
     if (offset > forwardFrom) this.push(bytes.subarray(forwardFrom, offset));
-    if ((this.#partialLine?.length ?? 0) > LINE_BYTES_MAX) throw new Error("the other side is no NATS broker");
+    if ((this.#partialLine?.length ?? 0) > LINE_BYTES_MAX)
+      throw new Error("the other side is no NATS broker");
   }
 
   #isGossip(line: string): boolean {

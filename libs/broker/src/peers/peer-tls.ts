@@ -60,7 +60,9 @@ export function refusesClientCertificates(options: PeerOptions): boolean {
 export function peerWeaknesses(
   options: PeerOptions,
 ): Readonly<Record<"flag" | "url" | "text" | "remedy", string>>[] {
-  const url = options.listenPeerUrls.find((candidate) => !peerUrlsWithoutCertificates(options).includes(candidate));
+  const url = options.listenPeerUrls.find(
+    (candidate) => !peerUrlsWithoutCertificates(options).includes(candidate),
+  );
   if (url === undefined || !trustsClients(options) || refusesClientCertificates(options)) return [];
   return [
     {

@@ -59,13 +59,16 @@ export class ServerInfoReader {
         // If this process was paused, its timers run before it reads what has arrived meanwhile.
         timer = startTimer(ms, () => setImmediate(() => socket.destroyed || next()));
       };
-      wait(withinMs, () => (socket.connecting ? end(timeoutError()) : wait(graceMs, () => end(noInfoError()))));
+      wait(withinMs, () =>
+        socket.connecting ? end(timeoutError()) : wait(graceMs, () => end(noInfoError())),
+      );
       let text = "";
       socket.on("error", end).once("close", () => end(closedError(isSecured && text === "")));
       socket.on("data", (chunk: Buffer) => {
         text += chunk.toString("latin1");
         const isOtherProtocol = !text.startsWith("INFO ".slice(0, text.length));
-        if (isOtherProtocol || text.includes("\n") || text.length > INFO_BYTES_MAX) end(parseServerInfo(text));
+        if (isOtherProtocol || text.includes("\n") || text.length > INFO_BYTES_MAX)
+          end(parseServerInfo(text));
       });
     });
   }

@@ -35,14 +35,17 @@ function watched() {
 }
 
 describe("the watchdog of a broker", () => {
-  it.each([undefined, "refused" as const])("replaces one whose response is %s for 5 rounds", async (response) => {
-    const { broker, rounds } = watched();
-    broker.respond = response;
-    await rounds(5);
-    expect(broker.kills).toBe(0);
-    await rounds(1);
-    expect(broker.kills).toBe(1);
-  });
+  it.each([undefined, "refused" as const])(
+    "replaces one whose response is %s for 5 rounds",
+    async (response) => {
+      const { broker, rounds } = watched();
+      broker.respond = response;
+      await rounds(5);
+      expect(broker.kills).toBe(0);
+      await rounds(1);
+      expect(broker.kills).toBe(1);
+    },
+  );
 
   it.each([
     ["stops answering", false, 6],

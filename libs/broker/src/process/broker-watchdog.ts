@@ -91,7 +91,8 @@ export class BrokerWatchdog implements Disposable {
     const { pid, replace, activity = processActivity } = this.dependencies;
     const outage = (this.#outage ??= { rounds: 0, idleRounds: 0 });
     const id = pid();
-    const { isRunnable: wantsToRun = false, cpuTimeMs: usedMs = 0 } = (id === undefined ? undefined : await activity(id)) ?? {};
+    const { isRunnable: wantsToRun = false, cpuTimeMs: usedMs = 0 } =
+      (id === undefined ? undefined : await activity(id)) ?? {};
     if (outage !== this.#outage) return;
     outage.usedMs ??= usedMs;
     outage.rounds += 1;

@@ -31,7 +31,9 @@ export function announcedUrl(
     .map(({ family, address }) => (family === "IPv6" ? `[${address}]` : address));
   // With TLS, clients need a host that the certificate names. Without it, an address also serves those that can't resolve the member's name.
   const peerHosts = guessedUrl.startsWith("tls:") ? externalHosts(advertised.peers) : [];
-  const host = clientHosts.find((candidate) => localAddresses.includes(candidate) || peerHosts.includes(candidate));
+  const host = clientHosts.find(
+    (candidate) => localAddresses.includes(candidate) || peerHosts.includes(candidate),
+  );
   return host === undefined ? guessedUrl : guessedUrl.replace(HOST, () => host);
 }
 

@@ -214,7 +214,10 @@ describe("ApplicationConnection", () => {
       responses.push(await broker.got());
       shared.clock.advance(2000);
     }
-    expect([responses.lastIndexOf("PONG\r\n"), responses.indexOf("")]).toEqual([seconds / 2 - 1, seconds / 2]);
+    expect([responses.lastIndexOf("PONG\r\n"), responses.indexOf("")]).toEqual([
+      seconds / 2 - 1,
+      seconds / 2,
+    ]);
   });
 
   it("lets no request overtake a subscription, and keeps the pong for that to itself", async () => {

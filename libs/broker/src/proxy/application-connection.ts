@@ -19,7 +19,12 @@ import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
 import { NO_MEMORY_ERROR, serviceErrorHeaders, subjectMatches, type Headers } from "@quorate/transport";
 import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
 import type { ResponseWriter, GatewayLink } from "./gateway-link";
-import { parseNatsCommand, parseGuardedCommand, type NatsCommand, type InboxGuardOptions } from "./inbox-guard";
+import {
+  parseNatsCommand,
+  parseGuardedCommand,
+  type NatsCommand,
+  type InboxGuardOptions,
+} from "./inbox-guard";
 import { needsQuorum } from "./lame-duck";
 import { LINE_END, NatsPipe } from "./nats-pipe";
 import { StandInPongs } from "./stand-in-pongs";
@@ -135,7 +140,12 @@ export class ApplicationConnection {
       onWrite: () => unread.recordWrite(client),
     });
     const onRefused = (why: "too-late" | "too-many"): void => this.#refuse(why);
-    this.#upload = new Upload(options.address, { incomplete, largeRequests: turns, pipe: this.#toBroker, onRefused });
+    this.#upload = new Upload(options.address, {
+      incomplete,
+      largeRequests: turns,
+      pipe: this.#toBroker,
+      onRefused,
+    });
     unread.register(client, (subject) => this.#findInboxSid(subject) !== undefined);
     client.on("drain", () => unread.forget(client));
     client.once("close", () => {
@@ -190,7 +200,8 @@ export class ApplicationConnection {
     const { client, gateway } = this.dependencies;
     const sid = reason === "too-many" && gateway() !== undefined ? this.#findResponseSid(command) : undefined;
     const headers = { ...serviceErrorHeaders(NO_MEMORY_ERROR), "Retry-After": "1" };
-    if (sid !== undefined && this.#writeResponse(command.reply!, sid, EMPTY_BYTES, undefined, headers)) return;
+    if (sid !== undefined && this.#writeResponse(command.reply!, sid, EMPTY_BYTES, undefined, headers))
+      return;
     const line = `-ERR '${reason === "too-many" ? NO_MEMORY_ERROR.message : UPLOAD_TIMEOUT_MESSAGE}'${LINE_END}`;
     if (this.sendLine(line)) client.uncork();
     client.destroy();
@@ -275,7 +286,10 @@ export class ApplicationConnection {
     this.#uploadKeepaliveAt = undefined;
     this.#message = undefined;
     if (payload === undefined) return;
-    this.usesQuorum ||= needsQuorum(command.args[0]!, payload.subarray(command.headerBytes, -LINE_END.length));
+    this.usesQuorum ||= needsQuorum(
+      command.args[0]!,
+      payload.subarray(command.headerBytes, -LINE_END.length),
+    );
     if (sid !== undefined && this.#inboxes.has(sid) && this.#callGateway(command, sid, payload))
       return this.#afterBypassedRequest();
     this.#forwardToBroker(command);
@@ -324,7 +338,13 @@ export class ApplicationConnection {
     this.#toBroker.forward(PONG);
   }
 
-  #writeResponse(subject: string, sid: string, payload: Uint8Array, reply?: string, headers?: Headers): boolean {
+  #writeResponse(
+    subject: string,
+    sid: string,
+    payload: Uint8Array,
+    reply?: string,
+    headers?: Headers,
+  ): boolean {
     if (!this.#inboxes.has(sid)) return false;
     const route = reply === undefined ? `${subject} ${sid}` : `${subject} ${sid} ${reply}`;
     if (headers === undefined) return this.#send(`MSG ${route} ${payload.length}`, [payload]);

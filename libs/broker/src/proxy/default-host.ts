@@ -16,7 +16,9 @@ export function reachableUrls(urls: readonly string[]): readonly string[] {
 /** True if other machines can reach the listen URL at several addresses, so that no single one serves all clients. */
 export function hasSeveralAddresses(url: string): boolean {
   if (!ALL_ADDRESSES.test(url)) return false;
-  const addresses = Object.values(networkInterfaces()).flatMap((interfaceAddresses) => interfaceAddresses ?? []);
+  const addresses = Object.values(networkInterfaces()).flatMap(
+    (interfaceAddresses) => interfaceAddresses ?? [],
+  );
   return addresses.filter(({ internal, scopeid = 0 }) => !internal && scopeid === 0).length > 1;
 }
 

@@ -42,7 +42,9 @@ export function parseGuardedCommand(line: string, options: InboxGuardOptions): N
   if (command === undefined) return undefined;
   const { verb, args, reply } = command;
   const isForbidden =
-    verb === "SUB" ? matchesForeignSubjects(args[0]!, options) : reply !== undefined && isForeignReply(reply, options);
+    verb === "SUB"
+      ? matchesForeignSubjects(args[0]!, options)
+      : reply !== undefined && isForeignReply(reply, options);
   return isForbidden ? { ...command, args: args.with(0, `${REFUSED_PREFIX}.${args[0]}`) } : command;
 }
 

@@ -95,7 +95,8 @@ export class LameDuck {
     for (const [url, withdrawnAt] of this.#urls)
       if (!isPartitioned && now - withdrawnAt >= WITHDRAWN_URL_TTL_MS) this.#urls.delete(url);
     if (!isPartitioned && this.#partitionedAt === undefined) return 0;
-    for (const [host, { at }] of this.#recentlyClosed) if (now - at >= REFUSE_RECONNECT_MS) this.#recentlyClosed.delete(host);
+    for (const [host, { at }] of this.#recentlyClosed)
+      if (now - at >= REFUSE_RECONNECT_MS) this.#recentlyClosed.delete(host);
     let notifiedCount = 0;
     const partitionedAt = (this.#partitionedAt ??= now);
     for (const [client, times] of this.#clients) {
@@ -103,7 +104,10 @@ export class LameDuck {
       const mayStay = now - connectedAt < Math.min(connectedAt - partitionedAt, STAY_MS_MAX);
       if (notifiedAt !== undefined) {
         if (now - notifiedAt < GRACE_MS && isPartitioned) continue;
-        this.#recentlyClosed.set(client.host, { count: (this.#recentlyClosed.get(client.host)?.count ?? 0) + 1, at: now });
+        this.#recentlyClosed.set(client.host, {
+          count: (this.#recentlyClosed.get(client.host)?.count ?? 0) + 1,
+          at: now,
+        });
         client.close();
       } else if (
         isPartitioned &&

@@ -75,7 +75,8 @@ export class NatsPipe {
     let offset = 0;
     try {
       while (offset < chunk.length && this.#pauseCount === 0 && !this.from.destroyed)
-        offset = this.#payloadBytesLeft > 0 ? this.#readPayload(chunk, offset) : this.#readLine(chunk, offset);
+        offset =
+          this.#payloadBytesLeft > 0 ? this.#readPayload(chunk, offset) : this.#readLine(chunk, offset);
     } catch (error) {
       this.from.destroy();
       return this.reader.onBug(error);
@@ -110,7 +111,8 @@ export class NatsPipe {
   }
 
   #pauseOrResume(): void {
-    if (this.#pauseCount > 0 || (this.reader.onWrite === undefined && this.to.writableNeedDrain)) this.from.pause();
+    if (this.#pauseCount > 0 || (this.reader.onWrite === undefined && this.to.writableNeedDrain))
+      this.from.pause();
     else this.from.resume();
   }
 }

@@ -11,7 +11,13 @@ import { formatBrokerUsers, formatDevelopmentUsers } from "../config/broker-user
 import { writeNewCredentials } from "../config/credential-files";
 import { freePort } from "@quorate/programs";
 import { parseClusterName, SERVICE_NAME, SERVICE_QUEUE } from "@quorate/protocol";
-import { requestOnce, newProbe, type ServiceHandle, type DirectLinkProvider, type Transport } from "@quorate/transport";
+import {
+  requestOnce,
+  newProbe,
+  type ServiceHandle,
+  type DirectLinkProvider,
+  type Transport,
+} from "@quorate/transport";
 import { ApplicationInboxes } from "./application-inboxes";
 import { NatsProxy, withLogin } from "./nats-proxy";
 
@@ -200,11 +206,14 @@ describe("NatsProxy", () => {
       expect(await requestOnce(client, "quorate.c.maintenance.alarm", EMPTY_BYTES, 300)).toBeUndefined();
     });
 
-    it.each([1, 300_000, 3_000_000])("carries a first request and its response of %d bytes", async (bytes) => {
-      const payload = randomBytes(bytes);
-      const response = await requestOnce(await open(settings()), "quorate.c.kv.put", payload, 10_000);
-      expect(Buffer.concat([utf8("own"), payload]).equals(response!)).toBe(true);
-    });
+    it.each([1, 300_000, 3_000_000])(
+      "carries a first request and its response of %d bytes",
+      async (bytes) => {
+        const payload = randomBytes(bytes);
+        const response = await requestOnce(await open(settings()), "quorate.c.kv.put", payload, 10_000);
+        expect(Buffer.concat([utf8("own"), payload]).equals(response!)).toBe(true);
+      },
+    );
 
     it("keeps the order of a client's requests, if some of them go through the broker", async () => {
       const client = await open(settings());
@@ -258,7 +267,10 @@ describe("NatsProxy", () => {
     const brokerUrl = `nats://127.0.0.1:${port}`;
     const options = { url: `nats://${address}`, brokerUrl, tls: undefined, sharesInboxes: false, onlyKey };
     const own = new NatsProxy(options, { logger: SILENT_LOGGER });
-    const server = await startNatsServer({ port, config: formatDevelopmentUsers("c", onlyKey, own.password) });
+    const server = await startNatsServer({
+      port,
+      config: formatDevelopmentUsers("c", onlyKey, own.password),
+    });
     const open = (settings: BrokerSettings) => {
       const { login, ...access } = brokerAccess(settings);
       const inboxPrefix = `quorate.c.inbox.${login}`;
@@ -278,7 +290,9 @@ describe("NatsProxy", () => {
         { natsUrl: [options.url], brokerCredentials },
       ]) {
         await using app = await open(settings);
-        app.publish("quorate.c.kv.put", EMPTY_BYTES, { reply: `quorate.c.inbox.${inboxTokenForKey(onlyKey)}.a.r.1` });
+        app.publish("quorate.c.kv.put", EMPTY_BYTES, {
+          reply: `quorate.c.inbox.${inboxTokenForKey(onlyKey)}.a.r.1`,
+        });
         const result = await new Promise((done) =>
           app.request("quorate.c.kv.put", EMPTY_BYTES, { timeoutMs: 4000 }, done),
         );

@@ -138,7 +138,11 @@ export class NatsProxy {
     const sent = (): void => void (isSent = true);
     const leave = (): void => this.#logins.leave(login);
     const login: Login = {
-      begin: () => this.#closeOnError(client, this.#sendServerInfo(client, { onLoginSent: sent, onLoginAccepted: leave })),
+      begin: () =>
+        this.#closeOnError(
+          client,
+          this.#sendServerInfo(client, { onLoginSent: sent, onLoginAccepted: leave }),
+        ),
       // Unlike a refusal, a closed connection lets a client try again. One that has sent its login may only have omitted the usual ping.
       onTimeout: () => {
         if (!isSent) client.destroy();

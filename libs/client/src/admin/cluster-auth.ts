@@ -37,7 +37,10 @@ interface MessageType<Request> {
 }
 
 const { READ, WRITE, READWRITE } = authpb.Permission.Type;
-const PERMISSION_TYPES = { read: READ, write: WRITE, readwrite: READWRITE } as const satisfies Record<KeyAccess, number>;
+const PERMISSION_TYPES = { read: READ, write: WRITE, readwrite: READWRITE } as const satisfies Record<
+  KeyAccess,
+  number
+>;
 const ACCESS_KINDS = Object.keys(PERMISSION_TYPES) as KeyAccess[];
 const UNBOUNDED_RANGE_END = new Uint8Array([0]);
 
@@ -183,8 +186,13 @@ export class ClusterAuth {
     options: CallOptions = {},
   ): Promise<void> {
     if (!ACCESS_KINDS.includes(access))
-      throw invalidArgument(`The access must be one of ${ACCESS_KINDS.join(", ")}, not ${describeValue(access)}`);
-    const perm = { permType: PERMISSION_TYPES[access], ...wireRange(this.#keys.range(toExplicitRange(range, "grant"))) };
+      throw invalidArgument(
+        `The access must be one of ${ACCESS_KINDS.join(", ")}, not ${describeValue(access)}`,
+      );
+    const perm = {
+      permType: PERMISSION_TYPES[access],
+      ...wireRange(this.#keys.range(toExplicitRange(range, "grant"))),
+    };
     const request = { name: checkName("role", role), perm };
     return this.#change("rolegrantpermission", etcdserverpb.AuthRoleGrantPermissionRequest, request, options);
   }

@@ -116,7 +116,10 @@ export class ClusterMembership {
     options: CallOptions = {},
   ): Promise<MembershipChange> {
     const { MemberUpdateRequest, MemberUpdateResponse } = etcdserverpb;
-    const request = MemberUpdateRequest.encode({ ID: wireId(requireId(id)), peerURLs: [...peerUrls] }).finish();
+    const request = MemberUpdateRequest.encode({
+      ID: wireId(requireId(id)),
+      peerURLs: [...peerUrls],
+    }).finish();
     return this.#send({ service: "cluster", method: "memberupdate" }, request, options, (payload) =>
       toMembershipChange(decodeMessage("MemberUpdateResponse", MemberUpdateResponse, payload)),
     );

@@ -69,7 +69,9 @@ export class ClusterQuotas {
   async set(owner: QuotaOwner, limits: QuotaLimits, options: CallOptions = {}): Promise<Quota> {
     const ownerFields = toOwnerFields(owner, this.#keys);
     checkLimits("user" in ownerFields ? "user" : "prefix", limits);
-    const definedLimits = Object.fromEntries(Object.entries(limits).filter(([, limit]) => limit !== undefined));
+    const definedLimits = Object.fromEntries(
+      Object.entries(limits).filter(([, limit]) => limit !== undefined),
+    );
     const request = QuotaSetRequest.encode({ ...ownerFields, limits: definedLimits }).finish();
     return this.#send("quotaset", request, options, true, (payload) =>
       toQuota(decodeMessage("QuotaSetResponse", QuotaSetResponse, payload).quota ?? {}, this.#keys)!,
@@ -127,7 +129,8 @@ function toOwnerFields(
 function checkLimits(kind: keyof typeof LIMIT_NAMES, limits: QuotaLimits): void {
   const names: readonly string[] = LIMIT_NAMES[kind];
   const entries = Object.entries<unknown>({ ...limits }).filter(([, limit]) => limit !== undefined);
-  if (entries.length === 0) throw invalidArgument(`A quota needs a limit. A ${kind} has: ${names.join(", ")}`);
+  if (entries.length === 0)
+    throw invalidArgument(`A quota needs a limit. A ${kind} has: ${names.join(", ")}`);
   for (const [name, limit] of entries) {
     if (!names.includes(name))
       throw invalidArgument(`A ${kind} has no limit "${name}". It has: ${names.join(", ")}`);

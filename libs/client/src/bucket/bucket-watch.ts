@@ -90,6 +90,11 @@ export class BucketWatch<S extends Schema>
     resumeRevision,
   }: WatchEvent): Promise<BucketEvent<OutputOf<S>>> {
     if (type === "delete") return { type, key: keyValue.keyText, revision, resumeRevision };
-    return withJson({ type, isNew, resumeRevision, ...toBucketEntry(keyValue, await this.codec.decode(keyValue)) });
+    return withJson({
+      type,
+      isNew,
+      resumeRevision,
+      ...toBucketEntry(keyValue, await this.codec.decode(keyValue)),
+    });
   }
 }

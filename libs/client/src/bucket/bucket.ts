@@ -151,7 +151,10 @@ export class Bucket<S extends Schema> {
   ): Promise<PutResult> {
     const checkedOptions = this.#withAbsoluteGuard(PUT.check(options));
     const encode = this.#codec.encoder(key, value);
-    const read = this.#client.get(key, { signal: checkedOptions.signal, timeoutMs: checkedOptions.timeoutMs });
+    const read = this.#client.get(key, {
+      signal: checkedOptions.signal,
+      timeoutMs: checkedOptions.timeoutMs,
+    });
     const json = read.then((stored) => encode(stored?.modRevision === revision ? stored.text : undefined));
     return this.#write(key, json, checkedOptions, (text, ordered) =>
       this.#client.update(key, text, revision, ordered),

@@ -30,7 +30,9 @@ export function registerKeyPrefixes(
   const otherKind = kind === "bucket" ? "queue" : "bucket";
   for (const [other, otherPrefixes] of owners[otherKind]) {
     if (!other.startsWith(fullName) && !fullName.startsWith(other)) continue;
-    const overlaps = otherPrefixes.some((old) => newPrefixes.some((added) => old.startsWith(added) || added.startsWith(old)));
+    const overlaps = otherPrefixes.some((old) =>
+      newPrefixes.some((added) => old.startsWith(added) || added.startsWith(old)),
+    );
     if (!overlaps) continue;
     const otherName = Buffer.from(other, "latin1").toString();
     throw invalidArgument(

@@ -10,7 +10,14 @@
  * lets them run without an `await` if the schema is synchronous, so a write keeps its order relative to other calls.
  */
 import { isDeepStrictEqual, types } from "node:util";
-import { exactJson, isPlainObject, mayHaveLongIntegers, parseExactly, rawJSON, type Fields } from "./exact-json";
+import {
+  exactJson,
+  isPlainObject,
+  mayHaveLongIntegers,
+  parseExactly,
+  rawJSON,
+  type Fields,
+} from "./exact-json";
 import { parseWith, type OutputOf, type Schema } from "./schema";
 import { isRecord } from "../values/record";
 
@@ -179,12 +186,15 @@ function* keepIgnoredFields(replaced: string, stored: unknown, result: unknown):
   const old = parseExactly(replaced, (digits) => rawJSON(digits));
   const ignored = Map.groupBy((yield* ignoredFields(old, before, old)).flat(), ([holder]) => holder);
   if (ignored.size === 0) return;
-  const ignoredNames = (part: unknown): string[] => ignored.get(part as Fields)?.map(([, name]) => name) ?? [];
+  const ignoredNames = (part: unknown): string[] =>
+    ignored.get(part as Fields)?.map(([, name]) => name) ?? [];
   const findIgnoredField = (part: unknown): string | undefined =>
     ignoredNames(part)[0] ??
     (isContainer(part) ? Object.values(part).map(findIgnoredField).find(Boolean) : undefined);
   const knownFieldsJson = (part: unknown): string =>
-    JSON.stringify(part, (_name, value: unknown) => (isPlainObject(value) ? withSortedFields(value, ignoredNames(value)) : value));
+    JSON.stringify(part, (_name, value: unknown) =>
+      isPlainObject(value) ? withSortedFields(value, ignoredNames(value)) : value,
+    );
   const dataLossError = (part: unknown): Error =>
     new TypeError(
       `the stored value has the field "${findIgnoredField(part)}", which the schema doesn't know and this change would erase. Add it to the schema, or replace the value with put`,
@@ -218,9 +228,12 @@ function withSortedFields(fields: Fields, without: readonly string[]): Fields {
 
 /** Returns a copy of the input, with the fields that only the result has. */
 function withDefaults(input: unknown, result: unknown): unknown {
-  if (Array.isArray(input)) return input.map((each, index) => withDefaults(each, fieldOf(result, `${index}`)));
+  if (Array.isArray(input))
+    return input.map((each, index) => withDefaults(each, fieldOf(result, `${index}`)));
   if (!isPlainObject(input)) return input;
-  const added = Object.entries(isPlainObject(result) ? result : {}).filter(([name]) => !hasField(input, name));
+  const added = Object.entries(isPlainObject(result) ? result : {}).filter(
+    ([name]) => !hasField(input, name),
+  );
   return Object.fromEntries([
     ...Object.entries(input).map(([name, each]) => [name, withDefaults(each, fieldOf(result, name))]),
     ...added.map(([name, each]) => [name, jsonCopy(each)]).filter(([, each]) => each !== undefined),

@@ -109,10 +109,19 @@ export class CallBatcher {
     const timeoutMs = batch.reduce((longest, { call }) => Math.max(longest, call.remainingMs), 0);
     const session = this.login?.session ?? ANONYMOUS_SESSION;
     const isWrite = batch.some(({ call }) => call.writes);
-    const sequenceHeader = isWrite ? this.sequencer.nextHeader(batch.some(({ orderedWrite: place }) => place?.hasEarlier)) : undefined;
+    const sequenceHeader = isWrite
+      ? this.sequencer.nextHeader(batch.some(({ orderedWrite: place }) => place?.hasEarlier))
+      : undefined;
     for (const { call } of batch) call.markSent(session, sequenceHeader);
     const headers = requestHeaders(session, batch[0]!.headers, sharedTraceparent);
-    const message: AttemptRequest = { subject: this.subject, payload, timeoutMs, headers, isWrite, sequenceHeader };
+    const message: AttemptRequest = {
+      subject: this.subject,
+      payload,
+      timeoutMs,
+      headers,
+      isWrite,
+      sequenceHeader,
+    };
     sendAttempt(this.transport, message, (result) => this.#settleAll(batch, result));
   }
 

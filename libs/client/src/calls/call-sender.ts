@@ -21,7 +21,13 @@ import type { ClientSpan, ClientSpans } from "./client-spans";
 import { ignoreErrors } from "./traces";
 import { sendAttempt, failedAttempt, type AttemptRequest } from "./transport-failure";
 import { WriteSequencer } from "./write-sequencer";
-import { ORDERED_WRITE, WriteOrder, type OrderOptions, type OrderedWrite, type WrittenKeys } from "./write-order";
+import {
+  ORDERED_WRITE,
+  WriteOrder,
+  type OrderOptions,
+  type OrderedWrite,
+  type WrittenKeys,
+} from "./write-order";
 
 export interface CallSenderOptions {
   readonly subjects: PublicSubjects;
@@ -154,12 +160,17 @@ export class CallSender {
   }
 
   #headersOf(kind: CallKind): Headers | undefined {
-    return this.#dependencies.policy.waitsForLeaderInClient(kind) ? this.#requireLeaderHeaders : this.#options.named;
+    return this.#dependencies.policy.waitsForLeaderInClient(kind)
+      ? this.#requireLeaderHeaders
+      : this.#options.named;
   }
 
   #operationForSubject(subject: string): string {
     if (!this.#operationsBySubject.has(subject))
-      this.#operationsBySubject.set(subject, operationForSubject(subject.split(".").slice(-2).join(".")) ?? subject);
+      this.#operationsBySubject.set(
+        subject,
+        operationForSubject(subject.split(".").slice(-2).join(".")) ?? subject,
+      );
     return this.#operationsBySubject.get(subject)!;
   }
 
@@ -175,7 +186,12 @@ export class CallSender {
       : this.#start(call, options, transmission);
   }
 
-  #startRecorded<T>(span: ClientSpan, call: Call<T>, options: CallOptions, transmission: Transmission): Promise<T> {
+  #startRecorded<T>(
+    span: ClientSpan,
+    call: Call<T>,
+    options: CallOptions,
+    transmission: Transmission,
+  ): Promise<T> {
     const decode = (payload: Uint8Array): T => {
       if (call.hasNoResponseHeader !== true)
         span.set(
@@ -201,7 +217,9 @@ export class CallSender {
     }
     this.#pendingCount += 1;
     const ownOrderedWrite =
-      options[ORDERED_WRITE] === undefined ? this.#enterWriteOrder(kind, lostAfterMs !== undefined) : undefined;
+      options[ORDERED_WRITE] === undefined
+        ? this.#enterWriteOrder(kind, lostAfterMs !== undefined)
+        : undefined;
     // A step of a multi-step write may be a read, which needs no position in the write order.
     const orderedWrite = writes ? (options[ORDERED_WRITE] ?? ownOrderedWrite) : undefined;
     const finished = (): void => {
@@ -224,10 +242,12 @@ export class CallSender {
         isStep,
         send: () => transmission.transmit(call, orderedWrite),
       };
-      if (limiter.add(entry)) call.markWaiting(limiter.isPaused ? "etcdserver: no leader" : QUEUED_BEHIND_OTHER_CALLS);
+      if (limiter.add(entry))
+        call.markWaiting(limiter.isPaused ? "etcdserver: no leader" : QUEUED_BEHIND_OTHER_CALLS);
     };
     const transmit = (call: PendingCall<unknown>): void => {
-      if (orderedWrite?.isSuperseded === true) return call.settle(failedAttempt("ABORTED", SUPERSEDED_MESSAGE, false));
+      if (orderedWrite?.isSuperseded === true)
+        return call.settle(failedAttempt("ABORTED", SUPERSEDED_MESSAGE, false));
       if (orderedWrite?.hasEarlier !== true) return enterLimiter(call);
       call.markWaiting(WAITED_FOR_EARLIER_WRITE);
       orderedWrite.whenSendable(() => {

@@ -105,7 +105,8 @@ export class ClientSpans {
    * @param about A request, or its key.
    */
   nameKey(span: ClientSpan, about: BatchCall | Uint8Array): void {
-    if (this.options.traceKeys === true && span.isRecording) span.set("quorate.key", formatKeyAttribute(about));
+    if (this.options.traceKeys === true && span.isRecording)
+      span.set("quorate.key", formatKeyAttribute(about));
   }
 
   /** Records a job's id in the span. An id that the application chose is as sensitive as a key, so by default only the part that the library generated is recorded. */

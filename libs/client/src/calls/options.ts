@@ -61,7 +61,10 @@ function numberOption(mustBe: string, accepts: (value: number) => boolean): Opti
 export const BOOLEAN = option<boolean>("true or false", (value) => typeof value === "boolean");
 export const STRING = option<string>("a string", (value) => typeof value === "string");
 export const ID = option<bigint>("a bigint, such as lease.id", (value) => typeof value === "bigint");
-export const POSITIVE_INTEGER = numberOption("a whole number above 0", (n) => Number.isSafeInteger(n) && n > 0);
+export const POSITIVE_INTEGER = numberOption(
+  "a whole number above 0",
+  (n) => Number.isSafeInteger(n) && n > 0,
+);
 export const LIMIT = numberOption(
   "a whole number above 0, or Infinity",
   (n) => n === Infinity || POSITIVE_INTEGER.accepts(n),
@@ -165,7 +168,9 @@ export class CallDeclaration<Group extends OptionGroup> {
   #unknownOptionError(name: string): Error {
     const names = [...this.options.keys()];
     const suggestion = names.find((declaredName) => declaredName === OPTION_NAME_HINTS.get(name));
-    const advice = Object.hasOwn(this.advice, name) ? this.advice[name] : suggestion && `Give "${suggestion}".`;
+    const advice = Object.hasOwn(this.advice, name)
+      ? this.advice[name]
+      : suggestion && `Give "${suggestion}".`;
     const optionList = names.length === 0 ? "It has no options" : `Its options are: ${names.join(", ")}`;
     return invalidArgument(
       [`${this.call} has no option "${name}".`, advice, optionList].filter(Boolean).join(" "),

@@ -215,7 +215,8 @@ export class PendingCall<T> {
     if (STORE_ERROR_CODES.has(code)) return "answered";
     const failureName = identifyFailure(name, message);
     if (failureName === "too-many-requests") return "overloaded";
-    const waitsForLeader = failureName === "no-leader" && this.#dependencies.policy?.waitsForLeaderInClient(this.#options);
+    const waitsForLeader =
+      failureName === "no-leader" && this.#dependencies.policy?.waitsForLeaderInClient(this.#options);
     return waitsForLeader === true ? "no-leader" : "other";
   }
 
@@ -309,7 +310,8 @@ export class PendingCall<T> {
     if (this.#done) return;
     const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
     // This must precede #finish, which releases the next write of the same keys.
-    if (outcome === "unknown" && this.#sequenceHeader !== undefined) this.#dependencies.sequencer?.abandon(this.#sequenceHeader);
+    if (outcome === "unknown" && this.#sequenceHeader !== undefined)
+      this.#dependencies.sequencer?.abandon(this.#sequenceHeader);
     this.#finish();
     this.#reject(callError(code, { message, name, details }, outcome, cause));
   }

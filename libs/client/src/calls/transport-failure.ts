@@ -34,7 +34,11 @@ export function sendAttempt(
 /** The largest timeout that the `Grpc-Timeout` header can carry: it has at most eight digits. */
 const GRPC_TIMEOUT_MS_MAX = 99_999_999;
 
-function attemptHeaders(sessionHeaders: Headers, timeoutMs: number, sequenceHeader: SequenceHeader | undefined): Headers {
+function attemptHeaders(
+  sessionHeaders: Headers,
+  timeoutMs: number,
+  sequenceHeader: SequenceHeader | undefined,
+): Headers {
   const headers: Record<string, string> = { ...sessionHeaders };
   // Tells the gateway when the client stops waiting for the response.
   if (timeoutMs <= GRPC_TIMEOUT_MS_MAX) headers["Grpc-Timeout"] = `${Math.ceil(timeoutMs)}m`;
@@ -105,8 +109,7 @@ function convertResult(result: RequestResult, subject: string | undefined): Atte
       return failedAttempt(errorCodeOf(error.code), error.message, error.unknownOutcome, error);
     }
     case "no-responders": {
-      const hint =
-        subject === undefined ? "" : `: is "${subject.split(".")[1]}" its name, and does it run?`;
+      const hint = subject === undefined ? "" : `: is "${subject.split(".")[1]}" its name, and does it run?`;
       return failedAttempt("UNAVAILABLE", `no gateway of this cluster answers on the broker${hint}`, false);
     }
     case "not-sent":
@@ -124,7 +127,11 @@ function convertResult(result: RequestResult, subject: string | undefined): Atte
         case "timeout":
           return failedAttempt("DEADLINE_EXCEEDED", "context deadline exceeded", true);
         case "disconnected":
-          return failedAttempt("UNAVAILABLE", "the connection to the broker broke before the answer came", true);
+          return failedAttempt(
+            "UNAVAILABLE",
+            "the connection to the broker broke before the answer came",
+            true,
+          );
         case "abandoned":
           return failedAttempt("UNAVAILABLE", "the gateway stopped serving before the answer came", true);
         case "closed":

@@ -50,7 +50,8 @@ class Bench {
         newStreamId: () => (this.#streams += 1n) as StreamId,
         consumer: (items, delivery) => {
           const events = items.flatMap((item) => (item.kind === "events" ? item.events : []));
-          for (const event of events) this.seenKeys.push(decodeWatchEvent(event, KeySpace.whole).keyValue.keyText);
+          for (const event of events)
+            this.seenKeys.push(decodeWatchEvent(event, KeySpace.whole).keyValue.keyText);
           if (events.length > 0) this.#waiting.push(delivery);
         },
       },

@@ -40,7 +40,12 @@ import { ANONYMOUS_SESSION, type LoginSession, type RequestLogin } from "./login
 import type { OutageWarning } from "./outage-warning";
 import { QuotaError } from "./quota-error";
 import { isTemporary } from "./retry-with-backoff";
-import { findInterceptingStream, toAttemptResult, SUBSCRIPTION_REFUSED, type Requests } from "./transport-failure";
+import {
+  findInterceptingStream,
+  toAttemptResult,
+  SUBSCRIPTION_REFUSED,
+  type Requests,
+} from "./transport-failure";
 
 export interface WatchConnectionOptions {
   /** The flow of the fan-out's fair queue that this stream belongs to: the client, and its connection. Set by a gateway. */
@@ -247,7 +252,11 @@ export class WatchConnection {
     if (!hasProgressed || (!hasFreedQuarterWindow && this.#consumedDeliveries < DELIVERIES_PER_ACK)) return; // the next heartbeat acknowledges it
     const { source } = this.#subscriber;
     if (source === undefined) return;
-    publishPayload(this.dependencies.transport, this.options.controlSubject(source), this.#buildControlMessage(false));
+    publishPayload(
+      this.dependencies.transport,
+      this.options.controlSubject(source),
+      this.#buildControlMessage(false),
+    );
   }
 
   /** Closes the stream. Idempotent. */
@@ -277,7 +286,8 @@ export class WatchConnection {
 
   /** Reopens the stream after a gap in its deliveries, or fails if the broker refused its subscription. The broker doesn't say which subscription it refused, so this one is assumed if the stream has received no delivery. */
   #recoverFromGap(): void {
-    if (this.#hasDelivery || this.#refusedSubscriptions === this.#refusedSubscriptionsBefore) return this.#reopen();
+    if (this.#hasDelivery || this.#refusedSubscriptions === this.#refusedSubscriptionsBefore)
+      return this.#reopen();
     this.#fail(
       callError(
         "RESOURCE_EXHAUSTED",
@@ -398,7 +408,10 @@ export class WatchConnection {
     const now = this.dependencies.clock.now();
     this.#firstRefusedAt ??= now;
     if (!this.#hasWorked && now - this.#firstRefusedAt >= NEW_STREAM_REFUSED_MS) return true;
-    return (refusal instanceof QuotaError && !this.#mayCountAgainstQuota) || this.#reopenAttempts >= OVER_QUOTA_ATTEMPTS;
+    return (
+      (refusal instanceof QuotaError && !this.#mayCountAgainstQuota) ||
+      this.#reopenAttempts >= OVER_QUOTA_ATTEMPTS
+    );
   }
 
   /** Opens the stream after a login. */
@@ -440,7 +453,11 @@ export class WatchConnection {
   #closeStream(): void {
     const { source } = this.#subscriber;
     if (source === undefined) return;
-    publishPayload(this.dependencies.transport, this.options.controlSubject(source), this.#buildControlMessage(true));
+    publishPayload(
+      this.dependencies.transport,
+      this.options.controlSubject(source),
+      this.#buildControlMessage(true),
+    );
   }
 
   /** Sends commands at the end of this turn, so that many share a message. */
@@ -522,7 +539,8 @@ export class WatchConnection {
       return;
     }
     const isCurrentStream = this.#subscriber.bind(message.source, message.delivery.stream);
-    if (isCurrentStream && this.dependencies.accepts?.(message.origin, message.delivery.revision) === false) return;
+    if (isCurrentStream && this.dependencies.accepts?.(message.origin, message.delivery.revision) === false)
+      return;
     const received = this.#subscriber.receive(message.source, message.delivery);
     if (received.kind === "ignored") return;
     if (received.kind === "broken") return this.#recoverFromGap();

@@ -106,7 +106,8 @@ export class OrderedWrite {
   #setQueued(isQueued: boolean): void {
     if (isQueued === this.#isQueued) return;
     this.#isQueued = isQueued;
-    if (this.#successors !== undefined) for (const later of this.#successors) later.#blockerCount += isQueued ? -1 : 1;
+    if (this.#successors !== undefined)
+      for (const later of this.#successors) later.#blockerCount += isQueued ? -1 : 1;
   }
 
   #advance(): void {
@@ -211,7 +212,9 @@ function isRange({ rangeEnd }: WrittenKeys): boolean {
 function keysOverlap(some: readonly WrittenKeys[], others: readonly WrittenKeys[]): boolean {
   const rangeOf = ({ key, rangeEnd }: WrittenKeys): KeyRange => ({ start: key!, end: rangeEnd ?? undefined });
   return some.some((keys) =>
-    others.some((other) => rangeIncludes(rangeOf(keys), other.key!) || rangeIncludes(rangeOf(other), keys.key!)),
+    others.some(
+      (other) => rangeIncludes(rangeOf(keys), other.key!) || rangeIncludes(rangeOf(other), keys.key!),
+    ),
   );
 }
 

@@ -36,7 +36,10 @@ export class BrokerDenials {
     // A denial doesn't identify its request. With fewer denials than requests, one request may have passed before the permissions changed.
     if (pending.denials < pending.callbacks.size) return;
     const message = `the broker doesn't let this connection send to ${subject}: its user lacks the permission, or the cluster has another name`;
-    const hint = this.#respondedSubjects.size === 0 && this.missingClusterMessage ? `. ${this.missingClusterMessage}` : "";
+    const hint =
+      this.#respondedSubjects.size === 0 && this.missingClusterMessage
+        ? `. ${this.missingClusterMessage}`
+        : "";
     for (const end of [...pending.callbacks]) end(errorResult("PERMISSION_DENIED", message + hint));
   };
 
@@ -49,7 +52,8 @@ export class BrokerDenials {
   wrap(transport: Pick<Transport, "request">): Pick<Transport, "request"> {
     return {
       request: (subject, payload, options, callback) => {
-        if (this.#respondedSubjects.has(subject)) return transport.request(subject, payload, options, callback);
+        if (this.#respondedSubjects.has(subject))
+          return transport.request(subject, payload, options, callback);
         const pending = this.#pendingBySubject.get(subject) ?? { callbacks: new Set(), denials: 0 };
         const end = (result: RequestResult): void => {
           if (!pending.callbacks.delete(end)) return;
@@ -61,7 +65,9 @@ export class BrokerDenials {
           // The denials so far may be this request's.
           else pending.denials = 0;
           const why = this.#respondedSubjects.size === 0 ? this.missingClusterMessage : undefined;
-          end(result.kind === "no-responders" && why !== undefined ? errorResult("UNAVAILABLE", why) : result);
+          end(
+            result.kind === "no-responders" && why !== undefined ? errorResult("UNAVAILABLE", why) : result,
+          );
         });
         pending.callbacks.add(end);
         this.#pendingBySubject.set(subject, pending);

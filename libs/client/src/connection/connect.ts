@@ -39,7 +39,11 @@ export interface OpenConnection {
 }
 
 /** Returns the inbox prefix for a user. Other brokers of the cluster may let every client subscribe to `_INBOX`, so a user's responses go to a private inbox. */
-function userInboxPrefix(cluster: string | undefined, user: string | undefined, defaultPrefix: string): string {
+function userInboxPrefix(
+  cluster: string | undefined,
+  user: string | undefined,
+  defaultPrefix: string,
+): string {
   return cluster === undefined || user === undefined
     ? defaultPrefix
     : new PublicSubjects(parseClusterName(cluster)).inbox(user);
@@ -146,7 +150,11 @@ async function connectToBroker(
     dial: async (address: string, isOtherWanted: boolean): Promise<DialedConnection> => {
       const broker = knownBrokers.get(address)!;
       // Read the server info over a separate connection, before any secret is sent. Also, `nats` would leave its socket open at a paused broker.
-      const { name, cluster, isHandshakeFirst } = await fetchBrokerInfo(broker.url, SERVER_INFO_TIMEOUT_MS, access.tls);
+      const { name, cluster, isHandshakeFirst } = await fetchBrokerInfo(
+        broker.url,
+        SERVER_INFO_TIMEOUT_MS,
+        access.tls,
+      );
       const currentInfo = choice.current.serverInfo();
       if (isOtherWanted && name === currentInfo?.server_name) throw new Error("it is the same broker");
       if (broker.withdrawnAt < Infinity && cluster !== currentInfo?.cluster)
@@ -190,7 +198,9 @@ function shareConnection(
 ): OpenConnection {
   const { connection } = options;
   const denials = new BrokerDenials(options.onDenied);
-  const { options: connectionOptions } = connection as { readonly options?: { readonly inboxPrefix?: string } };
+  const { options: connectionOptions } = connection as {
+    readonly options?: { readonly inboxPrefix?: string };
+  };
   const configuredPrefix = options.inboxPrefix ?? connectionOptions?.inboxPrefix ?? ANONYMOUS_INBOX;
   const hasOwnInbox = configuredPrefix.split(".", 1)[0] !== ANONYMOUS_INBOX;
   const inboxPrefixIn = (cluster: string | undefined): string =>
@@ -217,7 +227,9 @@ function shareConnection(
 }
 
 /** Defaults the option `name` to the name of the application's connection. Both NATS packages keep that in `options`. */
-export function withDefaultName<Options extends { readonly name?: string | undefined }>(options: Options): Options {
+export function withDefaultName<Options extends { readonly name?: string | undefined }>(
+  options: Options,
+): Options {
   const { connection } = options as {
     readonly connection?: { readonly options?: { readonly name?: string } };
   };

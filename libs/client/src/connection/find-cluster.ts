@@ -42,7 +42,9 @@ export async function connectToCluster(
   let clusterName: string;
   try {
     const search = new ClusterSearch(connected, clock);
-    clusterName = await (cluster === undefined ? search.findOnlyCluster() : search.confirmCluster(cluster, options));
+    clusterName = await (cluster === undefined
+      ? search.findOnlyCluster()
+      : search.confirmCluster(cluster, options));
     if (
       connected.inboxPrefixForCluster(clusterName) === connected.inboxPrefix &&
       (cluster !== undefined || !search.isInboxDenied)
@@ -145,7 +147,9 @@ class ClusterSearch {
 
   async #discover(rounds: number, expected?: string, otherInbox?: string): Promise<string[]> {
     const { transport, brokerCluster, inboxPrefixForCluster: inboxPrefixIn } = this.connected;
-    const mayRespond = await Promise.all(SERVICES.map((service) => this.#mayHaveSubscriber(infoSubject(service))));
+    const mayRespond = await Promise.all(
+      SERVICES.map((service) => this.#mayHaveSubscriber(infoSubject(service))),
+    );
     const services = SERVICES.filter((_, index) => mayRespond[index]);
     this.#hasGateway = services.includes(SERVICE_NAME.gateway);
     let inboxPrefix = otherInbox ?? this.connected.inboxPrefix;

@@ -34,7 +34,11 @@ export class ServiceRequests implements Requests {
     clock: Clock,
   ) {
     const { transport, denials } = connected;
-    const options = { queueTimeoutMs: BUFFER_MS, queueTimeoutResult: this.#bufferTimeoutResult, onProbeResult: this.#onProbeResponse };
+    const options = {
+      queueTimeoutMs: BUFFER_MS,
+      queueTimeoutResult: this.#bufferTimeoutResult,
+      onProbeResult: this.#onProbeResponse,
+    };
     this.#instances = new InstanceChoice(options, transport, clock);
     this.#requests = denials.wrap(this.#instances);
     transport.onStatus((status) => {

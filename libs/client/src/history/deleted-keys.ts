@@ -54,7 +54,8 @@ export async function readDeletedKeys(
   let lastRevision = 0;
   let compactRevision = 0;
   let more = false;
-  const currentRevision = after > 0 && (await range(keyRange, { signal: options.signal, countOnly: true })).revision;
+  const currentRevision =
+    after > 0 && (await range(keyRange, { signal: options.signal, countOnly: true })).revision;
   const reader = read(
     {
       range: keyRange,

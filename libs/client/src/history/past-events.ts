@@ -153,7 +153,9 @@ export class PastEventsReader implements AsyncDisposable {
     if (this.isEnded) return;
     if (this.#watcher !== undefined && !this.#connection.hasUnsentCommands)
       this.#connection.progress([this.#watcher]);
-    this.#progressTimer = this.dependencies.clock.setTimer(PROGRESS_INTERVAL_MS, () => this.#requestProgress());
+    this.#progressTimer = this.dependencies.clock.setTimer(PROGRESS_INTERVAL_MS, () =>
+      this.#requestProgress(),
+    );
   }
 
   #finish(): void {

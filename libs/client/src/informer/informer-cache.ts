@@ -60,7 +60,10 @@ export class InformerCache<T> {
     }
     for (const [id, after] of listed) {
       const before = this.#entries.get(id);
-      if (before?.modRevision === after.modRevision && (this.#canCompareRevisions || isDeepStrictEqual(before, after)))
+      if (
+        before?.modRevision === after.modRevision &&
+        (this.#canCompareRevisions || isDeepStrictEqual(before, after))
+      )
         continue;
       changes.push({ key: after.key, before, after, revision: after.modRevision });
     }

@@ -337,7 +337,9 @@ export class Informer<T> implements AsyncDisposable {
     if (this.#waiters.size === 0 || this.isEnded) return;
     const isPending = this.#connection.hasUnsentCommands;
     if (this.#watcher !== undefined && !isPending) this.#connection.progress([this.#watcher]);
-    this.#progressTimer = this.dependencies.clock.setTimer(PROGRESS_INTERVAL_MS, () => this.#requestProgress());
+    this.#progressTimer = this.dependencies.clock.setTimer(PROGRESS_INTERVAL_MS, () =>
+      this.#requestProgress(),
+    );
   }
 
   /** @param failure `undefined` if the caller closed the informer. */

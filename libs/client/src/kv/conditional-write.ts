@@ -59,7 +59,9 @@ export async function putIf(
   const value = copyIfBytes(givenValue);
   const put = (leaseOptions: PutOptions, hasLease: boolean | undefined, call: CallOptions = callOptions) => {
     const write = operation.put(key, value, { previous, ignoreValue, ...leaseOptions });
-    return tryConditionalWrite({ ...conditions, key, write, hasLease }, call, client) as Promise<PutResult | undefined>;
+    return tryConditionalWrite({ ...conditions, key, write, hasLease }, call, client) as Promise<
+      PutResult | undefined
+    >;
   };
   const putWithRequestedLease = (hasLease?: false): Promise<PutResult | undefined> =>
     ttlSeconds === undefined
@@ -104,7 +106,8 @@ async function tryConditionalWrite(
     .commit(options);
   const [result] = results;
   if (succeeded) return { ...result!, header };
-  const { modRevision: actualRevision = 0, lease = 0n } = (result?.kind === "range" && result.keyValues[0]) || {};
+  const { modRevision: actualRevision = 0, lease = 0n } =
+    (result?.kind === "range" && result.keyValues[0]) || {};
   if (actualRevision === (revision ?? actualRevision)) {
     if (hasLease === (lease === 0n)) return undefined;
     if (guard !== undefined) throw new GuardError(guard);
@@ -113,8 +116,14 @@ async function tryConditionalWrite(
   if (guard !== undefined) await checkGuard(guard, options, client);
   const name = JSON.stringify(decodeUtf8(key).slice(0, KEY_CHARACTERS_MAX));
   if (verb === "create")
-    throw new KeyConflictError("ALREADY_EXISTS", `Cannot create ${name}: the key exists`, key, actualRevision);
-  const state = actualRevision === 0 ? "the key doesn't exist" : `its last change has revision ${actualRevision}`;
+    throw new KeyConflictError(
+      "ALREADY_EXISTS",
+      `Cannot create ${name}: the key exists`,
+      key,
+      actualRevision,
+    );
+  const state =
+    actualRevision === 0 ? "the key doesn't exist" : `its last change has revision ${actualRevision}`;
   const message = `Cannot ${verb} ${name}: ${state}, and not ${revision} as expected. Read it again`;
   throw new KeyConflictError("ABORTED", message, key, actualRevision);
 }

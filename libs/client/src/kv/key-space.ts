@@ -82,7 +82,9 @@ export class KeySpace {
 
   /** Removes the prefix from an absolute key. Returns `undefined` if the key lies outside this namespace. */
   ownKey(key: Uint8Array): Uint8Array | undefined {
-    return this.prefix.every((byte, index) => key[index] === byte) ? key.subarray(this.prefix.length) : undefined;
+    return this.prefix.every((byte, index) => key[index] === byte)
+      ? key.subarray(this.prefix.length)
+      : undefined;
   }
 
   /** Adds the prefix to the keys of a request or of a condition. */
@@ -116,7 +118,8 @@ export class KeySpace {
   answer<T extends Answer>(answer: T): T {
     if (this.prefix.length === 0) return answer;
     for (const keyValue of [answer.kv, answer.prevKv]) if (keyValue != null) this.#stripPrefix(keyValue);
-    for (const keyValues of [answer.kvs, answer.prevKvs]) keyValues?.forEach((each) => this.#stripPrefix(each));
+    for (const keyValues of [answer.kvs, answer.prevKvs])
+      keyValues?.forEach((each) => this.#stripPrefix(each));
     for (const response of answer.responses ?? []) {
       const { responseRange, responsePut, responseDeleteRange, responseTxn } = response;
       const part = responseRange ?? responsePut ?? responseDeleteRange ?? responseTxn;

@@ -144,7 +144,9 @@ export class Login implements RequestLogin {
     const credentials = await this.#credentials();
     const privacyError = this.secrecy?.();
     if (privacyError !== undefined) throw privacyError;
-    this.#session = createLoginSession(hasToken(credentials) ? credentials.token : await this.#authenticate(credentials));
+    this.#session = createLoginSession(
+      hasToken(credentials) ? credentials.token : await this.#authenticate(credentials),
+    );
     this.#isReady = true;
   }
 

@@ -115,7 +115,8 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     const now = this.clock.now();
     if (this.#search !== undefined) this.#search.lastNeededAt = now;
     this.#waitingSince ??= now;
-    if (this.#suspicionTimer === undefined && this.#search === undefined) this.#scheduleSuspicion(SUSPECT_AFTER_MS);
+    if (this.#suspicionTimer === undefined && this.#search === undefined)
+      this.#scheduleSuspicion(SUSPECT_AFTER_MS);
   }
 
   /** Called when a leader has answered through the present broker. */
@@ -231,7 +232,8 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     const moveIf = (isBetter: () => boolean): void =>
       this.#setSearchTimer(search, MOVE_DELAY_MS, () => {
         const isStillCandidate = search.candidates.get(address)?.connection === connection;
-        if (isStillCandidate && connection.transport.status === "connected" && isBetter()) this.#move(search, address);
+        if (isStillCandidate && connection.transport.status === "connected" && isBetter())
+          this.#move(search, address);
       });
     if (search.isUnresponsive) moveIf(() => search.isUnresponsive);
     else this.#checkOnce(search, connection, () => moveIf(() => true));
@@ -261,9 +263,13 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   #checkOnce(search: Search<Connection>, connection: Connection, onHealthy: () => void): void {
     if (search.checksInFlight.has(connection) || this.health === undefined) return;
     search.checksInFlight.add(connection);
-    this.health.check(connection, { timeoutMs: HEALTH_CHECK_TIMEOUT_MS, waitsForLeader: true }, (isServing) => {
-      search.checksInFlight.delete(connection);
-      if (isServing && search === this.#search) onHealthy();
-    });
+    this.health.check(
+      connection,
+      { timeoutMs: HEALTH_CHECK_TIMEOUT_MS, waitsForLeader: true },
+      (isServing) => {
+        search.checksInFlight.delete(connection);
+        if (isServing && search === this.#search) onHealthy();
+      },
+    );
   }
 }

@@ -122,7 +122,8 @@ export class Lane {
     if (flight === undefined) return;
     const isLate = end === "overloaded" || (end === "aborted" && this.clock.now() - flight.sentAt > SLOW_MS);
     if (end === "answered" || isLate) this.#adjustLimit(call, flight, isLate);
-    if (end === "answered") this.#highestRespondedSequence = Math.max(this.#highestRespondedSequence, flight.sequence);
+    if (end === "answered")
+      this.#highestRespondedSequence = Math.max(this.#highestRespondedSequence, flight.sequence);
     if (end === "answered" || end === "stale" || end === "no-leader") this.#isPaused = end === "no-leader";
     this.#forget(call, flight);
     this.#sendWaiting();
@@ -173,7 +174,10 @@ export class Lane {
   }
 
   get #hasCapacity(): boolean {
-    return this.#isUnlimited || (!this.#isPaused && this.#inFlight.size < this.#limit && this.#bytesInFlight < BYTES_MAX);
+    return (
+      this.#isUnlimited ||
+      (!this.#isPaused && this.#inFlight.size < this.#limit && this.#bytesInFlight < BYTES_MAX)
+    );
   }
 
   get #isProbeDue(): boolean {
@@ -208,7 +212,9 @@ export class Lane {
 
   /** Sends the next queued call, and returns whether there was one. Calls whose response would come too late are failed instead. Under lasting overload the oldest call is always about to time out, so without this rule none would succeed. */
   #sendNext(): boolean {
-    const [first, second] = this.#prefersStepNext ? [this.#stepQueue, this.#applicationQueue] : [this.#applicationQueue, this.#stepQueue];
+    const [first, second] = this.#prefersStepNext
+      ? [this.#stepQueue, this.#applicationQueue]
+      : [this.#applicationQueue, this.#stepQueue];
     this.#prefersStepNext = !this.#prefersStepNext;
     for (let entry; (entry = first.shift() ?? second.shift()) !== undefined;) {
       const { call } = entry;
@@ -223,16 +229,24 @@ export class Lane {
     return false;
   }
 
-  #adjustLimit({ timeoutMs }: LaneCall, { sequence: number, sentAt }: InFlightCall, isOverloaded: boolean): void {
+  #adjustLimit(
+    { timeoutMs }: LaneCall,
+    { sequence: number, sentAt }: InFlightCall,
+    isOverloaded: boolean,
+  ): void {
     const latencyMs = this.clock.now() - sentAt;
     this.#latencyMs =
-      this.#latencyMs === undefined ? latencyMs : this.#latencyMs + (latencyMs - this.#latencyMs) * LATENCY_WEIGHT;
+      this.#latencyMs === undefined
+        ? latencyMs
+        : this.#latencyMs + (latencyMs - this.#latencyMs) * LATENCY_WEIGHT;
     const inFlight = this.#inFlight.size;
     const isLightLoad = inFlight <= LIGHT_LOAD_CALLS_MAX;
     // Latency under light load is not caused by this client: the cluster is far away, or has slow disks.
-    if (!isOverloaded && (isLightLoad || latencyMs < this.#bestLatencyMs)) this.#bestLatencyMs = Math.min(latencyMs, BEST_MS_MAX);
+    if (!isOverloaded && (isLightLoad || latencyMs < this.#bestLatencyMs))
+      this.#bestLatencyMs = Math.min(latencyMs, BEST_MS_MAX);
     const slowMs = Math.min(Math.max(SLOW_MS, 2 * this.#bestLatencyMs), timeoutMs / 3);
-    if (!isOverloaded && latencyMs <= slowMs) this.#limit = Math.min(CALLS_MAX, this.#limit + LIMIT_INCREMENT);
+    if (!isOverloaded && latencyMs <= slowMs)
+      this.#limit = Math.min(CALLS_MAX, this.#limit + LIMIT_INCREMENT);
     else if (number > this.#reducedAfter && !isLightLoad) {
       const factor = isOverloaded ? 0.5 : Math.max(0.5, (0.9 * slowMs) / latencyMs);
       this.#limit = Math.max(CALLS_MIN, Math.min(this.#limit, 2 * inFlight) * factor);
@@ -246,7 +260,8 @@ export class Lane {
       const now = this.clock.now();
       // Lost calls stay pending until their deadlines, but must not use up the limit while other gateways work.
       for (const [call, flight] of this.#inFlight) {
-        if (flight.sequence > this.#highestRespondedSequence || now - flight.sentAt < LOST_AFTER_MS_MIN) break;
+        if (flight.sequence > this.#highestRespondedSequence || now - flight.sentAt < LOST_AFTER_MS_MIN)
+          break;
         this.#forget(call, flight);
       }
       if (this.#isProbeDue) this.#sendNext();

@@ -28,6 +28,9 @@ const STEP_TIMEOUT_MS = 10_000;
  * @param timeoutMs The time that the operation has left.
  */
 export function stepOptions(attempts = 1, timeoutMs = STEP_TIMEOUT_MS): StepOptions {
-  const lostMs = backOffMs({ firstMs: LOST_AFTER_MS_MIN, maxMs: Math.max(LOST_AFTER_MS_MAX, timeoutMs / 2) }, attempts);
+  const lostMs = backOffMs(
+    { firstMs: LOST_AFTER_MS_MIN, maxMs: Math.max(LOST_AFTER_MS_MAX, timeoutMs / 2) },
+    attempts,
+  );
   return { timeoutMs: Math.max(lostMs, timeoutMs), [LOST_AFTER_MS]: lostMs };
 }

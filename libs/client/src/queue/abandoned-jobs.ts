@@ -37,5 +37,6 @@ export async function requeueAbandonedJobs(
     await endTake({ kind: "crashed" }, { ...take, traceparent }, { commit: run }, context);
   }
 
-  for await (const jobs of findAbandonedJobs({ hasNested }, keys, read)) await Promise.all(jobs.map(requeueJob));
+  for await (const jobs of findAbandonedJobs({ hasNested }, keys, read))
+    await Promise.all(jobs.map(requeueJob));
 }

@@ -104,9 +104,17 @@ export class JobAdder {
           )
         : bytes;
     const remainingMs = (): number => Math.max(0, deadline - clock.now());
-    using permit = await admission?.enter({ timeoutMs: remainingMs(), signal: options.signal, keepsPlace: true });
+    using permit = await admission?.enter({
+      timeoutMs: remainingMs(),
+      signal: options.signal,
+      keepsPlace: true,
+    });
     let storedId = "";
-    const write = (generatedId: string, isGuess: boolean, signal: AbortSignal | undefined): Promise<boolean> => {
+    const write = (
+      generatedId: string,
+      isGuess: boolean,
+      signal: AbortSignal | undefined,
+    ): Promise<boolean> => {
       storedId = withChosenId(generatedId, id);
       const limits = { timeoutMs, signal, ...(guard && { guard }), attemptsMax: isGuess ? 1 : undefined };
       const transactOptions = { ...limits, [PLACE]: permit, [SHARING]: { commits, ownConditionsMax: 0 } };
@@ -177,9 +185,15 @@ export class JobAdder {
       // Another call in this transaction may add or cancel the id while this one reads.
       for (let isCurrent = false; !isCurrent;) {
         const written = writtenValue(tx, name);
-        const holder = await this.storedJobs.findIdHolder(tx, id, reuseId === true ? JOB_KEY_BY_FINISH_TX.get(tx) : undefined);
+        const holder = await this.storedJobs.findIdHolder(
+          tx,
+          id,
+          reuseId === true ? JOB_KEY_BY_FINISH_TX.get(tx) : undefined,
+        );
         after =
-          reuseId === true && holder !== undefined ? await this.storedJobs.runningJobId(tx, holder) : undefined;
+          reuseId === true && holder !== undefined
+            ? await this.storedJobs.runningJobId(tx, holder)
+            : undefined;
         if (holder !== undefined && after === undefined) return false;
         isCurrent = writtenValue(tx, name) === written;
       }
@@ -198,7 +212,8 @@ export class JobAdder {
  */
 function rethrowUnlessGuessFailed(error: unknown): undefined {
   const isDefinite = error instanceof QuorateError && error.outcome === "definite";
-  if (isDefinite && (error.code === "ABORTED" || isTemporary(error) || isPermissionDenied(error))) return undefined;
+  if (isDefinite && (error.code === "ABORTED" || isTemporary(error) || isPermissionDenied(error)))
+    return undefined;
   throw error;
 }
 
@@ -209,5 +224,8 @@ function isRemembered({ id, reuseId }: JobOptions): boolean {
 
 /** Returns how long a chosen id is remembered: an hour beyond the delay, so that a repeated `add` finds it even after a delayed job has run. Rounding to whole hours lets many ids share a lease. */
 function idRetentionSeconds({ delayMs = 0 }: JobOptions): number {
-  return ID_RETENTION_SECONDS + Math.ceil(Math.max(0, delayMs) / 1000 / ID_RETENTION_SECONDS) * ID_RETENTION_SECONDS;
+  return (
+    ID_RETENTION_SECONDS +
+    Math.ceil(Math.max(0, delayMs) / 1000 / ID_RETENTION_SECONDS) * ID_RETENTION_SECONDS
+  );
 }

@@ -15,7 +15,11 @@ export function createQueueStore(
   return {
     async read(reads, atRevision) {
       const then = reads.map((read) => rangeOperation(read, atRevision));
-      const { results, revision } = await commitPlan(client, { conditions: [], then, otherwise: [] }, options);
+      const { results, revision } = await commitPlan(
+        client,
+        { conditions: [], then, otherwise: [] },
+        options,
+      );
       return { results: results.map(toReadResult), revision };
     },
     transact: (run) => client.transact(run, { ...options, ...(guard && { guard }) }),

@@ -40,7 +40,10 @@ export async function* readDeadJobPages(
     const causesRange = between(keys.of("causes", ids[0]), keys.of("causes", `${ids.at(-1)}\0`));
     const causesResult = await range(causesRange, { ...options, revision });
     const causes = new Map(causesResult.keyValues.map((cause) => [keys.idOf("causes", cause), cause]));
-    yield { jobs: ids.map((id, index) => ({ id, dead: keyValues[index]!, causes: causes.get(id) })), revision };
+    yield {
+      jobs: ids.map((id, index) => ({ id, dead: keyValues[index]!, causes: causes.get(id) })),
+      revision,
+    };
   }
 }
 
@@ -53,7 +56,11 @@ export async function changeAllDead(
 ): Promise<void> {
   const isStopped = (): boolean => signal?.aborted === true;
   const retryWhileBusy = <T>(step: () => Promise<T>): Promise<T> =>
-    retryWithBackoff(step, { clock, retryForMs: RETRY_WHILE_BUSY_MS, shouldRetry: (error) => isBusy(error) && !isStopped() });
+    retryWithBackoff(step, {
+      clock,
+      retryForMs: RETRY_WHILE_BUSY_MS,
+      shouldRetry: (error) => isBusy(error) && !isStopped(),
+    });
   const changeBatch = async (jobs: readonly DeadKeys[]): Promise<void> => {
     try {
       await retryWhileBusy(() => stored.changeDead(change, jobs, timeoutMs));

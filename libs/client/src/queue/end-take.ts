@@ -33,7 +33,12 @@ export async function endTake(
     const jobKeys = Object.fromEntries(
       JOB_PARTS.map((part, index) => [part, keysRead(results[index])[0]]),
     ) as JobKeys;
-    const writes = planTakeOutcome(outcome, take, jobKeys, { keys, attemptsMax, now: wallClock(), isQuotaFull });
+    const writes = planTakeOutcome(outcome, take, jobKeys, {
+      keys,
+      attemptsMax,
+      now: wallClock(),
+      isQuotaFull,
+    });
     // If the job stays alive, a copy of its payload in `dead` is left over from an interrupted or superseded attempt to move it there.
     const hasStaleCopy = hasPayloadCopy(jobKeys) && writes?.deadAfterAttempts === undefined;
     const then = [

@@ -15,7 +15,14 @@ import type { Job } from "./job";
 import { OfferedJobs } from "./offered-jobs";
 import { waitForResume } from "./pause-watch";
 import type { QueueContext } from "./queue-context";
-import { rangeCount, CRASH_SUSPECT, toReadResult, keysRead, rangeOperation, type ReadyJob } from "./queue-keys";
+import {
+  rangeCount,
+  CRASH_SUSPECT,
+  toReadResult,
+  keysRead,
+  rangeOperation,
+  type ReadyJob,
+} from "./queue-keys";
 import { ReadyWatch, type ReadyJobs } from "./ready-watch";
 import { StarvationGuard } from "./starvation-guard";
 import { TakeBatchSize } from "./take-batch-size";
@@ -89,7 +96,8 @@ export class JobDispatcher {
   async take(kind: TakeKind, signal: AbortSignal | undefined): Promise<Job | undefined> {
     for (;;) {
       const job = await this.#next(kind, signal);
-      if (job?.predecessor === undefined || !(await this.#requeueIfPredecessorExists(job, signal))) return job;
+      if (job?.predecessor === undefined || !(await this.#requeueIfPredecessorExists(job, signal)))
+        return job;
       this.onJobHandled(job);
     }
   }
@@ -188,7 +196,8 @@ export class JobDispatcher {
     const requests = [...this.#requests];
     const takeCount = Math.min(this.#batchSize.jobsMax, requests.length);
     const view = this.#watch.cachedJobs() ?? (await this.#readReady(2 * takeCount + SPARE_JOBS, signal));
-    if (view !== "backlog" && "pausedAt" in view) return this.#waitWhilePaused(view.pausedAt, requests, signal);
+    if (view !== "backlog" && "pausedAt" in view)
+      return this.#waitWhilePaused(view.pausedAt, requests, signal);
     const msUntilNextSuspect = this.#msUntilNextSuspect();
     const ready = view === "backlog" ? [] : view.ready;
     const reordered =
@@ -199,7 +208,11 @@ export class JobDispatcher {
     if (reordered === undefined && this.#needsOffers(view, allowed.length)) {
       await this.#ensureLease(signal); // get the lease first, because offers expire quickly
       const needsOldest = view !== "backlog" || this.#readySuspectCount > 0;
-      const query = { count: takeCount, needsOldest, takesSuspects: this.#hasDirectTake || msUntilNextSuspect <= 0 };
+      const query = {
+        count: takeCount,
+        needsOldest,
+        takesSuspects: this.#hasDirectTake || msUntilNextSuspect <= 0,
+      };
       const offered = await this.#offers.requestOffers(query, signal);
       if (offered === "all offered") return this.#backOffForOthers(signal);
       const offeredAllowed = this.#filterTakeable(offered, msUntilNextSuspect > 0);
@@ -225,12 +238,17 @@ export class JobDispatcher {
 
   /** Tells the callers of `tryTake` that there is no job. @returns Whether callers are left, and all of them may wait. */
   #resolveTryTakes(requests: readonly TakeRequest[]): boolean {
-    for (const request of requests) if (!request.mayWait && this.#requests.delete(request)) request.resolve(undefined);
+    for (const request of requests)
+      if (!request.mayWait && this.#requests.delete(request)) request.resolve(undefined);
     return this.#requests.size > 0 && this.#requests.values().every(({ mayWait }) => mayWait);
   }
 
   /** Waits until the queue is resumed. Jobs that are added meanwhile cost this worker nothing, because it watches only the pause key. */
-  async #waitWhilePaused(pausedAt: number, requests: readonly TakeRequest[], signal: AbortSignal): Promise<void> {
+  async #waitWhilePaused(
+    pausedAt: number,
+    requests: readonly TakeRequest[],
+    signal: AbortSignal,
+  ): Promise<void> {
     this.#watch.close();
     this.#watch.invalidate();
     this.#offers.withdraw();
@@ -331,7 +349,9 @@ export class JobDispatcher {
         )
         .commit({ signal });
       if (clock.now() - sentAt > (ttlSeconds * 1000) / 2) this.#recordOutage();
-      this.#readySuspectCount = keysRead(response.results[1]).filter(({ text }) => text === CRASH_SUSPECT).length;
+      this.#readySuspectCount = keysRead(response.results[1]).filter(
+        ({ text }) => text === CRASH_SUSPECT,
+      ).length;
       if (this.#readySuspectCount < jobsMax) return response;
     }
   }
@@ -396,7 +416,8 @@ export class JobDispatcher {
     this.#watch.forget(noLongerReady);
     this.#offers.forget(noLongerReady);
     this.#batchSize.recordSizes(takenJobs.map(({ value }) => value.length));
-    this.#contendedRoundsLeft = takenJobs.length < noLongerReady.length ? CONTENDED_ROUNDS : Math.max(0, this.#contendedRoundsLeft - 1);
+    this.#contendedRoundsLeft =
+      takenJobs.length < noLongerReady.length ? CONTENDED_ROUNDS : Math.max(0, this.#contendedRoundsLeft - 1);
     if (isPaused || outcomes.some(({ wasResponseLost: wasLost }) => wasLost)) this.#watch.invalidate();
     for (const job of takenJobs) this.#handOut(job);
     this.#expectsJob = false;

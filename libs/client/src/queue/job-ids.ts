@@ -61,7 +61,11 @@ export class JobIdGenerator {
         return revision === undefined ? undefined : makeId(revision);
       },
       id: () => {
-        if (isGuessed) this.#readsUntilNextGuess = this.#readsAfterMiss = Math.min(READS_BEFORE_GUESS_MAX, 2 * this.#readsAfterMiss);
+        if (isGuessed)
+          this.#readsUntilNextGuess = this.#readsAfterMiss = Math.min(
+            READS_BEFORE_GUESS_MAX,
+            2 * this.#readsAfterMiss,
+          );
         isGuessed = false;
         return (call.read ?? this.#sharedRead()).then(makeId);
       },

@@ -353,7 +353,8 @@ export class Job extends StoredJob implements AsyncDisposable {
     await this.#lastOperation;
     if (this.#state === "held" && this.#hasTriedToFinish)
       throw (
-        this.#outageError ?? new QuorateError("ABORTED", `the job ${this.id} could not be finished`, "definite")
+        this.#outageError ??
+        new QuorateError("ABORTED", `the job ${this.id} could not be finished`, "definite")
       );
     if (this.#state === "held" || this.#state === "lost") await this.finish();
   }
@@ -414,7 +415,12 @@ export class Job extends StoredJob implements AsyncDisposable {
     const { looseEnds, closingClient: client, clock, spans, ttlSeconds } = this.#context;
     const store = new RetryingStore(looseEnds.closed, { client, clock });
     // Even a worker that is being stopped waits for a rate limit, because its job would otherwise count as crashed.
-    const retryOptions: RetryOptions = { clock, signal: looseEnds.closed, retryForMs: ttlSeconds * 1000, shouldRetry: isBusy };
+    const retryOptions: RetryOptions = {
+      clock,
+      signal: looseEnds.closed,
+      retryForMs: ttlSeconds * 1000,
+      shouldRetry: isBusy,
+    };
     const options = {
       commit: (plan: TransactionPlan): Promise<TransactionResult> =>
         this.#retryUntilSpace(() => retryWithBackoff(() => store.write(plan), retryOptions)),

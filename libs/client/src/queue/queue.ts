@@ -92,7 +92,9 @@ type AddOptions = OptionsOf<typeof ADD_OPTIONS>;
 const QUEUE = new CallDeclaration("queue", QUEUE_OPTIONS);
 const ADD_OPTIONS = { ...JOB_OPTIONS, details: BOOLEAN };
 const ADD = new CallDeclaration("queue.add", { ...ADD_OPTIONS, ...GUARD_OPTIONS, ...WAIT_OPTIONS });
-const ADD_IN_TRANSACTION = new CallDeclaration("queue.in(tx).add", ADD_OPTIONS, { guard: TXN_PART_ADVICE.guard });
+const ADD_IN_TRANSACTION = new CallDeclaration("queue.in(tx).add", ADD_OPTIONS, {
+  guard: TXN_PART_ADVICE.guard,
+});
 const RESCHEDULE = new CallDeclaration("queue.reschedule", {
   delayMs: required(DELAY),
   ...GUARD_OPTIONS,
@@ -305,7 +307,9 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   async *dead(options: CallOptions = {}): AsyncGenerator<DeadJob, undefined> {
     PLAIN_CALL.check(options);
     const { client, keys } = this.#context;
-    for await (const { jobs } of readDeadJobPages(keys, options, (part, rangeOptions) => client.range(part, rangeOptions)))
+    for await (const { jobs } of readDeadJobPages(keys, options, (part, rangeOptions) =>
+      client.range(part, rangeOptions),
+    ))
       for (const { id, dead, causes } of jobs) yield new DeadJob(id, dead, causes);
   }
 

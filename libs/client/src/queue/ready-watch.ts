@@ -145,7 +145,8 @@ export class ReadyWatch {
 
   /** Called when nobody wants a job for now. */
   markIdle(): void {
-    if (this.#watch !== undefined) this.#idleTimer = this.context.clock.setTimer(IDLE_CLOSE_MS, () => this.close());
+    if (this.#watch !== undefined)
+      this.#idleTimer = this.context.clock.setTimer(IDLE_CLOSE_MS, () => this.close());
   }
 
   close(): void {
@@ -195,7 +196,10 @@ export class ReadyWatch {
       if (this.#ready.size > BACKLOG_JOBS) this.close();
     }
     // A deleted key in `taken` may mean a finished job or an expired lease. Only a read can tell.
-    else if (type === "delete" && (this.#scheduledRead?.at ?? Infinity) > this.context.clock.now() + ABANDONED_CHECK_MS)
+    else if (
+      type === "delete" &&
+      (this.#scheduledRead?.at ?? Infinity) > this.context.clock.now() + ABANDONED_CHECK_MS
+    )
       this.#scheduleRead((ABANDONED_CHECK_MS * (1 + this.random())) / 2);
   }
 

@@ -81,7 +81,11 @@ export class StoredJobs {
    *
    * @param finishingJobKey The key in `jobs` of a job that doesn't count.
    */
-  async findIdHolder(tx: Transaction, id: string, finishingJobKey: string | undefined): Promise<IdHolder | undefined> {
+  async findIdHolder(
+    tx: Transaction,
+    id: string,
+    finishingJobKey: string | undefined,
+  ): Promise<IdHolder | undefined> {
     const { keys } = this.context;
     // The id may also be the `jobId` of a failed `add`, which means that very job.
     const [job, dead, remembered, name] = await Promise.all([
@@ -91,7 +95,8 @@ export class StoredJobs {
       tx.get(keys.of("names", escapedId(id))),
     ]);
     if ((job ?? dead ?? remembered) !== undefined) return {};
-    const isLive = keys.of("jobs", name?.text) !== finishingJobKey && (await this.#changes.leadsToLiveJob(tx, name));
+    const isLive =
+      keys.of("jobs", name?.text) !== finishingJobKey && (await this.#changes.leadsToLiveJob(tx, name));
     return isLive ? { liveId: name!.text } : undefined;
   }
 

@@ -22,7 +22,9 @@ export class TakeBatchSize {
   /** Returns the first jobs that fit into a round, and at least one. */
   selectFitting(jobs: readonly ReadyJob[]): readonly ReadyJob[] {
     let bytes = 0;
-    const end = jobs.findIndex(({ id }) => (bytes += estimatePayloadBytes(id) ?? this.#estimatedPayloadBytes) > ROUND_BYTES);
+    const end = jobs.findIndex(
+      ({ id }) => (bytes += estimatePayloadBytes(id) ?? this.#estimatedPayloadBytes) > ROUND_BYTES,
+    );
     const count = end < 0 ? jobs.length : Math.max(1, end);
     this.#jobsMax = end < 0 ? Math.min(OFFERED_JOBS_MAX, 2 * this.#jobsMax) : count;
     return jobs.slice(0, count);
@@ -31,6 +33,10 @@ export class TakeBatchSize {
   /** Updates the size estimate with the payload sizes of a round. */
   recordSizes(sizes: readonly number[]): void {
     if (sizes.length > 0)
-      this.#estimatedPayloadBytes = Math.max(UNKNOWN_BYTES_MIN, this.#estimatedPayloadBytes / 4, maxOf(sizes));
+      this.#estimatedPayloadBytes = Math.max(
+        UNKNOWN_BYTES_MIN,
+        this.#estimatedPayloadBytes / 4,
+        maxOf(sizes),
+      );
   }
 }

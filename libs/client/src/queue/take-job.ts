@@ -28,22 +28,40 @@ export interface TakeResult {
 }
 
 /** Runs operations as one transaction, and retries until the cluster responds. */
-type RunOperations = (...operations: Operation[]) => Promise<{ revision: number; results: readonly OperationResult[] }>;
+type RunOperations = (
+  ...operations: Operation[]
+) => Promise<{ revision: number; results: readonly OperationResult[] }>;
 
 /** Takes a job if it is still ready. The call waits for the outcome even after the lease has ended, because the worker can only give the attempt back if it knows of the take. */
-export async function takeJob(ready: ReadyJob, lease: WorkerLease, context: QueueContext): Promise<TakeResult> {
+export async function takeJob(
+  ready: ReadyJob,
+  lease: WorkerLease,
+  context: QueueContext,
+): Promise<TakeResult> {
   const { client, keys, looseEnds } = context;
   try {
-    const response = await commitPlan(client, keys.take(ready, lease.id), { ...stepOptions(), signal: looseEnds.closed });
+    const response = await commitPlan(client, keys.take(ready, lease.id), {
+      ...stepOptions(),
+      signal: looseEnds.closed,
+    });
     if (!response.succeeded)
-      return rangeCount(response.results[0]) > 0 ? { isNoLongerReady: false, isPaused: true } : { isNoLongerReady: true };
-    return { isNoLongerReady: true, job: new Job(parseTakeResults(response.results, response.revision, ready), lease, context) };
+      return rangeCount(response.results[0]) > 0
+        ? { isNoLongerReady: false, isPaused: true }
+        : { isNoLongerReady: true };
+    return {
+      isNoLongerReady: true,
+      job: new Job(parseTakeResults(response.results, response.revision, ready), lease, context),
+    };
   } catch (error) {
     if (hasHadNoEffect(error)) return handleRejectedTake(error as QuorateError, ready, lease, context);
   }
   try {
     const takenKeys = await findTake(ready, lease, context);
-    return { isNoLongerReady: true, wasResponseLost: true, ...(takenKeys && { job: new Job(takenKeys, lease, context) }) };
+    return {
+      isNoLongerReady: true,
+      wasResponseLost: true,
+      ...(takenKeys && { job: new Job(takenKeys, lease, context) }),
+    };
   } catch (error) {
     lease.end(error); // it may hold a job that nobody knows of
     return { isNoLongerReady: true, wasResponseLost: true };
@@ -51,7 +69,11 @@ export async function takeJob(ready: ReadyJob, lease: WorkerLease, context: Queu
 }
 
 /** Reads the results of `QueueKeys.take`. */
-function parseTakeResults(results: readonly OperationResult[], revision: number, { mark }: ReadyJob): TakenKeys {
+function parseTakeResults(
+  results: readonly OperationResult[],
+  revision: number,
+  { mark }: ReadyJob,
+): TakenKeys {
   const [, job, , excused, name] = results;
   const { key, value, createRevision, version } = (job as Extract<OperationResult, { kind: "put" }>)
     .previous!;
@@ -89,7 +111,11 @@ async function findTake(
   const run: RunOperations = (...then) =>
     retryWithBackoff(
       (attempts) =>
-        commitPlan(closingClient, { conditions: [], then, otherwise: [] }, { ...stepOptions(attempts), signal }),
+        commitPlan(
+          closingClient,
+          { conditions: [], then, otherwise: [] },
+          { ...stepOptions(attempts), signal },
+        ),
       { clock, signal, shouldRetry: (error) => isTemporary(error) || isBusy(error) },
     );
   const ready = keys.of("ready", job.id);
@@ -108,12 +134,19 @@ async function findTake(
     [taken] = keysRead((await run(read("taken"))).results[0]);
   }
   if (taken?.lease !== lease.id) return undefined;
-  const [stored, excused] = (await run(read("jobs"), read("excused"))).results.map((result) => keysRead(result)[0]);
+  const [stored, excused] = (await run(read("jobs"), read("excused"))).results.map(
+    (result) => keysRead(result)[0],
+  );
   return stored?.modRevision === taken.modRevision ? { job: stored, excused, mark: job.mark } : undefined;
 }
 
 /** Finds by binary search the first uncompacted revision up to `now` at which the key no longer had the revision `writtenAt`. */
-async function findFirstChange(key: string, writtenAt: number, now: number, run: RunOperations): Promise<number> {
+async function findFirstChange(
+  key: string,
+  writtenAt: number,
+  now: number,
+  run: RunOperations,
+): Promise<number> {
   let before = writtenAt;
   let after = now;
   while (after - before > 1) {

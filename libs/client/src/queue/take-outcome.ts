@@ -1,7 +1,14 @@
 // Decides what happens to a job when a take (one worker's hold on it) ends without `finish`.
 //
 // Only the job's own failure may use up an attempt. But a partitioned worker looks like one that has crashed, and nobody can wait for it. So every take counts as an attempt at first, and a surviving worker *excuses* its take afterwards, which gives the attempt back. It does so even if another worker has requeued the job meanwhile, has taken it, or has given it up. Counting only proven failures would let a job that kills its workers run forever.
-import { countAttempts, parseCause, parseExcused, hasPayloadCopy, type Excused, type JobKeys } from "@quorate/queue";
+import {
+  countAttempts,
+  parseCause,
+  parseExcused,
+  hasPayloadCopy,
+  type Excused,
+  type JobKeys,
+} from "@quorate/queue";
 import { operation, type Operation } from "../kv/transaction";
 import { CRASH_SUSPECT, type QueueKeys } from "./queue-keys";
 import type { JobFailure } from "./reason";
@@ -99,7 +106,8 @@ export function planTakeOutcome(
   const attempts = countAttempts(job, jobKeys.excused);
   if (outcome.kind === "failed" && attempts < attemptsMax) return requeue(outcome.delayMs, false);
   if (outcome.kind === "crashed" && attempts < attemptsMax) {
-    const saveTrace = traceparent === undefined ? [] : [putExcused(keys, take.id, { ...excused, traceparent })];
+    const saveTrace =
+      traceparent === undefined ? [] : [putExcused(keys, take.id, { ...excused, traceparent })];
     return { then: [...requeue(0, true).then, ...saveTrace] };
   }
   const { reason, stack }: JobFailure = outcome.kind === "crashed" ? { reason: CRASH_REASON } : outcome;

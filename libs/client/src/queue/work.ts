@@ -10,7 +10,14 @@ import { decodePayload } from "./payloads";
 import type { QueueContext } from "./queue-context";
 import { describeThrown } from "./reason";
 import type { JobDispatcher } from "./job-dispatcher";
-import { POSITIVE_INTEGER, callback, DELAY, POSITIVE_MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
+import {
+  POSITIVE_INTEGER,
+  callback,
+  DELAY,
+  POSITIVE_MILLISECONDS,
+  SIGNAL,
+  type OptionsOf,
+} from "../calls/options";
 
 export const WORK_OPTIONS = {
   /** The jobs that are worked on at once. Default: 1. */

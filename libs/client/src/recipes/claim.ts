@@ -99,7 +99,10 @@ export class Claim implements AsyncDisposable {
 
   /** A condition that is true as long as the claim is held: `client.put(key, value, { guard: lock.guard })`. */
   get guard(): Condition {
-    return bindGuardToNamespace(this.#keySpace, isQueued({ key: this.key, createRevision: this.fencingToken }));
+    return bindGuardToNamespace(
+      this.#keySpace,
+      isQueued({ key: this.key, createRevision: this.fencingToken }),
+    );
   }
 
   /**

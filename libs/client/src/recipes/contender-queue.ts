@@ -127,7 +127,9 @@ export class ContenderQueue {
       let previous = rangeKeyAt(read.results[0]);
       if (this.#isForeignKey(previous)) {
         const listed = await this.store.contenders!(this.#keys);
-        const index = listed.keyValues.findIndex((keyValue) => keyValue.createRevision === contender.createRevision);
+        const index = listed.keyValues.findIndex(
+          (keyValue) => keyValue.createRevision === contender.createRevision,
+        );
         if (index < 0) return undefined;
         header = listed.header;
         previous = listed.keyValues[index - 1];
@@ -145,7 +147,9 @@ export class ContenderQueue {
   }
 
   #isForeignKey(keyValue: KeyValue | undefined): boolean {
-    return keyValue !== undefined && this.store.contenders !== undefined && !isContender(this.#keys, keyValue);
+    return (
+      keyValue !== undefined && this.store.contenders !== undefined && !isContender(this.#keys, keyValue)
+    );
   }
 }
 

@@ -51,7 +51,9 @@ export async function readContenders(
   const contenders: KeyValue[] = [];
   let header: ResponseHeader | undefined;
   try {
-    for await (const page of rangePages(keys, options, (part, rangeOptions) => client.range(part, rangeOptions))) {
+    for await (const page of rangePages(keys, options, (part, rangeOptions) =>
+      client.range(part, rangeOptions),
+    )) {
       header ??= page.header;
       for (const keyValue of page.keyValues) if (isContender(keys, keyValue)) contenders.push(keyValue);
     }

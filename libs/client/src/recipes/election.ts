@@ -69,7 +69,10 @@ export class Election {
     const keys = contenderKeys(this.#name);
     const source: LeaderEventSource<LeaderEvent> = {
       first: async () => {
-        const { header, keyValues } = await retryWithBackoff(() => this.#readFirstContender({ signal }), { clock, signal });
+        const { header, keyValues } = await retryWithBackoff(() => this.#readFirstContender({ signal }), {
+          clock,
+          signal,
+        });
         const [keyValue] = keyValues;
         return {
           revision: header.revision,

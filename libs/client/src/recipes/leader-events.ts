@@ -45,7 +45,8 @@ export async function* leaderEvents<Event extends LeaderEvent>(
         source.onNoLeader?.();
       }
       // Without a leader, the next key that is created is the first one.
-      const leader = current.leader ?? (await firstPut(source.watch(contenders, current.revision + 1), source));
+      const leader =
+        current.leader ?? (await firstPut(source.watch(contenders, current.revision + 1), source));
       if (leader === undefined) return;
       const { key, modRevision } = leader.keyValue;
       if (modRevision !== lastRevision) {

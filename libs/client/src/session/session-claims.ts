@@ -6,7 +6,11 @@ import { RetryingStore } from "../recipes/retrying-store";
 import { retryWithBackoff } from "../calls/retry-with-backoff";
 import type { TransactionResult } from "../values/results";
 import { operation, type TransactionPlan } from "../kv/transaction";
-import { commitWithKnownOutcome, type CommitDependencies, type CommitOptions } from "../transact/commit-with-known-outcome";
+import {
+  commitWithKnownOutcome,
+  type CommitDependencies,
+  type CommitOptions,
+} from "../transact/commit-with-known-outcome";
 import { untilAborted } from "../calls/abort";
 
 export type SessionDependencies = RecipeDependencies & CommitDependencies;
@@ -84,10 +88,13 @@ class SessionLeaseShare implements ClaimLease {
     const options: CommitOptions = { signal: this.lost, resolveTimeoutMs: Infinity };
     for (;;) {
       // If the outcome stays unknown, the commit marker has expired, so the transaction can't take effect any more.
-      const decision = await retryWithBackoff(() => commitWithKnownOutcome(plan, options, this.dependencies), {
-        clock,
-        signal: this.lost,
-      });
+      const decision = await retryWithBackoff(
+        () => commitWithKnownOutcome(plan, options, this.dependencies),
+        {
+          clock,
+          signal: this.lost,
+        },
+      );
       if (decision.kind === "answered") return decision.result;
     }
   }

@@ -184,7 +184,9 @@ export class TransactionAttempts<T> {
       .txn()
       .if(...scope.plan.conditions)
       .then(withAbsoluteKey(operation.get(speculation.keyValue.key, { countOnly: true })));
-    const response = await check.commit({ ...stepOptions(), signal: this.options.signal }).catch(() => undefined);
+    const response = await check
+      .commit({ ...stepOptions(), signal: this.options.signal })
+      .catch(() => undefined);
     if (response?.succeeded === true) scope.header = response.header;
     return response?.succeeded === true;
   }
@@ -200,7 +202,9 @@ export class TransactionAttempts<T> {
     const { ticket } = this.options;
     this.#startedAt = clock.now();
     if (!ticket.isQueued) return;
-    this.#headOfQueueTimer = clock.setTimer(HEAD_OF_QUEUE_MS_MAX + 2 * this.#functionMs, () => ticket.release());
+    this.#headOfQueueTimer = clock.setTimer(HEAD_OF_QUEUE_MS_MAX + 2 * this.#functionMs, () =>
+      ticket.release(),
+    );
   }
 
   /** Performs a read of the function. Only the very first read waits in the key's queue: after it, the function has seen a state that waiting would make stale. */
@@ -262,8 +266,10 @@ export class TransactionAttempts<T> {
     const names = (ranges: readonly KeyRange[]): string[] => ranges.map((range) => this.#rangeId(range));
     const keys = { read: names(read), changed: names(changed) };
     const speculation = this.#speculation;
-    const isPipelined = speculation !== undefined && keys.changed.length === 1 && keys.changed[0] === speculation.queueKey;
-    if (speculation !== undefined && !isPipelined && !(await this.#confirm(scope, speculation))) return undefined;
+    const isPipelined =
+      speculation !== undefined && keys.changed.length === 1 && keys.changed[0] === speculation.queueKey;
+    if (speculation !== undefined && !isPipelined && !(await this.#confirm(scope, speculation)))
+      return undefined;
     const othersWentFirst = !isPipelined && (await this.options.ticket.waitToWrite(keys.changed));
     // Attach leases only at the head of the queue. Otherwise the other calls on the key would all read it while this one waits for a grant.
     if (scope.hasExpiries)
@@ -350,7 +356,8 @@ export class TransactionAttempts<T> {
       this.#reservation = undefined;
     } finally {
       inFlightWrite?.ended(header);
-      if (inFlightWrite !== undefined && header === undefined) ticket.setInFlightWrite(keys.changed[0]!, undefined);
+      if (inFlightWrite !== undefined && header === undefined)
+        ticket.setInFlightWrite(keys.changed[0]!, undefined);
     }
     return this.#commit(scope, keys, ranges);
   }
@@ -365,7 +372,10 @@ export class TransactionAttempts<T> {
     const commits = CONFLICT_BACKOFF_COMMITS[this.#backoffCount] ?? CONFLICT_BACKOFF_COMMITS.at(-1)!;
     this.#backoffCount += 1;
     const remainingMs = this.options.ticket.deadline - this.dependencies.clock.now();
-    return Math.max(0, Math.min(commits * this.#commitMs, CONFLICT_BACKOFF_MS_MAX, remainingMs / 4)) * this.#jitter();
+    return (
+      Math.max(0, Math.min(commits * this.#commitMs, CONFLICT_BACKOFF_MS_MAX, remainingMs / 4)) *
+      this.#jitter()
+    );
   }
 
   #failed(error: QuorateError): FailedAttempt {

@@ -113,7 +113,8 @@ export async function commitWithKnownOutcome(
     return { kind: "answered", result };
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    if (error.outcome === "unknown") return resolveUnknownOutcome(marker, attemptId, options, error, dependencies);
+    if (error.outcome === "unknown")
+      return resolveUnknownOutcome(marker, attemptId, options, error, dependencies);
     // The lease of the marker or one of the caller's is gone.
     if (error.code === "NOT_FOUND") markers.deleted(marker);
     else {

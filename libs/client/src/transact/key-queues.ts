@@ -87,7 +87,8 @@ export class KeyQueues {
   }
 
   join(waiter: KeyWaiter, key: string): void {
-    if (!this.#queues.has(key)) this.#queues.set(key, { waiters: new Set(), lastWriteAt: -Infinity, window: 0 });
+    if (!this.#queues.has(key))
+      this.#queues.set(key, { waiters: new Set(), lastWriteAt: -Infinity, window: 0 });
     this.#queues.get(key)!.waiters.add(waiter);
     waiter.keys.add(key);
   }
@@ -133,7 +134,13 @@ export class KeyTicket implements Disposable {
     private readonly dependencies: { readonly keyQueues: KeyQueues; readonly clock: Clock },
   ) {
     const { maySpeculate } = options;
-    this.#waiter = { keys: new Set(), isReader: false, inFlightWrite: undefined, maySpeculate, wake: () => {} };
+    this.#waiter = {
+      keys: new Set(),
+      isReader: false,
+      inFlightWrite: undefined,
+      maySpeculate,
+      wake: () => {},
+    };
     const now = dependencies.clock.now();
     this.#deadline = now + options.timeoutMs;
     this.#deadlineMax = now + options.timeoutMsMax;
@@ -226,7 +233,10 @@ export class KeyTicket implements Disposable {
     onWait();
     const woken = new Promise<void>((resolve) => (this.#waiter.wake = resolve));
     const extendDeadline = (): void => {
-      this.#deadline = Math.min(this.#deadlineMax, Math.max(this.#deadline, keyQueues.lastWriteTime(this.#waiter) + timeoutMs));
+      this.#deadline = Math.min(
+        this.#deadlineMax,
+        Math.max(this.#deadline, keyQueues.lastWriteTime(this.#waiter) + timeoutMs),
+      );
     };
     let timer: Timer | undefined;
     const check = (): void => {

@@ -186,7 +186,8 @@ export class Markers {
       });
       // Test the permission for the user's own prefix now. If a transaction were the first to try and its rejection were lost, nothing could tell its outcome.
       const [userPrefix] = this.prefixes;
-      if (userPrefix !== SHARED_PREFIX) this.#usesSharedPrefix ??= !(await this.mayUse(userPrefix, stepOptions(attempts)));
+      if (userPrefix !== SHARED_PREFIX)
+        this.#usesSharedPrefix ??= !(await this.mayUse(userPrefix, stepOptions(attempts)));
       this.#lease = { id, endsAt: sentAt + ttlSeconds * 1000, free: [], markerCount: 0, revision };
     };
     await retryWithBackoff(grant, { clock: this.clock, retryForMs: GRANT_RETRY_MS });

@@ -44,7 +44,8 @@ export class Reservation {
     reserveMs: number | undefined,
   ): TransactionPlan {
     const respected = reservationKeysFor(changed, prefix);
-    const checkedKeys = reserveMs === undefined ? respected : reservationKeysFor([...changed, ...read], prefix);
+    const checkedKeys =
+      reserveMs === undefined ? respected : reservationKeysFor([...changed, ...read], prefix);
     this.#checkedKeys = checkedKeys;
     const otherwise = checkedKeys.map((key) => operation.get(key));
     if (reserveMs !== undefined) {
@@ -71,7 +72,10 @@ export class Reservation {
     this.isHeld = results.some((result) => result.kind === "txn" && result.succeeded);
     this.#knownRevision = revision;
     this.#keysToDelete = this.isHeld || reservations.length > 0 ? this.#checkedKeys : [];
-    return Math.min(RESERVED_MS_MAX, Math.max(0, maxOf(newReservations.map(({ text }) => Number(text) || 0))));
+    return Math.min(
+      RESERVED_MS_MAX,
+      Math.max(0, maxOf(newReservations.map(({ text }) => Number(text) || 0))),
+    );
   }
 
   #isFree(key: string): Condition {

@@ -13,7 +13,12 @@ import { isTemporary } from "../calls/retry-with-backoff";
 import { isSampled } from "../calls/traces";
 import { QuorateError } from "../errors";
 import type { TransactionPlan } from "../kv/transaction";
-import { commitWithKnownOutcome, type CommitDependencies, type CommitOptions, type Decision } from "./commit-with-known-outcome";
+import {
+  commitWithKnownOutcome,
+  type CommitDependencies,
+  type CommitOptions,
+  type Decision,
+} from "./commit-with-known-outcome";
 import { WRITES_MAX } from "./transaction-scope";
 
 /** An internal option that lets the first commit of a `transact` join a group commit. It is a symbol, so that applications can't set it. */

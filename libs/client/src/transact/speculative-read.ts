@@ -61,7 +61,12 @@ export class SpeculativeRead {
     private readonly write: InFlightWrite,
   ) {
     const { after } = write;
-    this.keyValue = new KeyValue({ ...after, key: copyBytes(key), value: copyBytes(after.value), modRevision: 0 });
+    this.keyValue = new KeyValue({
+      ...after,
+      key: copyBytes(key),
+      value: copyBytes(after.value),
+      modRevision: 0,
+    });
     Object.defineProperty(this.keyValue, "modRevision", { get: () => this.#revision() });
   }
 

@@ -12,7 +12,14 @@ import {
 import { KeyTicket } from "./key-queues";
 import { SHARING, type Sharing } from "./shared-commits";
 import { assume } from "./transaction-scope";
-import { POSITIVE_INTEGER, callback, CallDeclaration, MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
+import {
+  POSITIVE_INTEGER,
+  callback,
+  CallDeclaration,
+  MILLISECONDS,
+  SIGNAL,
+  type OptionsOf,
+} from "../calls/options";
 
 export const TRANSACT_OPTIONS = {
   ...GUARD_OPTIONS,
@@ -57,7 +64,10 @@ export async function transact<T>(
   const releasePermit = (): void => permit?.[Symbol.dispose]();
   const hasAttemptsMax = attemptsMax !== Infinity;
   const maySpeculate = !hasAttemptsMax;
-  using ticket = new KeyTicket({ timeoutMs, timeoutMsMax, signal, onWait: releasePermit, maySpeculate }, dependencies);
+  using ticket = new KeyTicket(
+    { timeoutMs, timeoutMsMax, signal, onWait: releasePermit, maySpeculate },
+    dependencies,
+  );
   const entered = options[PLACE] ?? admission?.enter({ timeoutMs, signal });
   using permit = entered instanceof Promise ? await entered : entered;
   const guard = absoluteGuard(options.guard, dependencies.keys);
@@ -81,7 +91,8 @@ export async function transact<T>(
       await checkGuard(guard, { signal }, dependencies.client).catch((error: unknown) => {
         if (!isTemporary(error)) throw error;
       });
-    if (attempt >= attemptsMax || clock.now() + result.pauseMs >= ticket.deadline) throw gaveUpError(attempt, result);
+    if (attempt >= attemptsMax || clock.now() + result.pauseMs >= ticket.deadline)
+      throw gaveUpError(attempt, result);
     releasePermit();
     if (result.pauseMs > 0) await delay(clock, result.pauseMs, signal);
   }

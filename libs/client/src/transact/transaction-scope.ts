@@ -150,7 +150,8 @@ export class TransactionScope implements Transaction {
     }
     const sorted = [...merged.values()].sort((a, b) => compareBytes(a.key, b.key));
     const last = limit === 0 ? undefined : sorted[limit - 1];
-    const seen = last === undefined ? requested : between(requested.start, concatBytes([last.key, Uint8Array.of(0)]));
+    const seen =
+      last === undefined ? requested : between(requested.start, concatBytes([last.key, Uint8Array.of(0)]));
     this.#ranges.push({ requested, seen });
     for (const keyValue of keyValues) {
       if (rangeIncludes(seen, keyValue.key)) this.#readSet.set(binaryString(keyValue.key), keyValue);
@@ -171,7 +172,10 @@ export class TransactionScope implements Transaction {
     const earlierWrite = keepTtl ? this.#writes.get(id) : undefined;
     const earlierLease = earlierWrite?.after?.lease ?? 0n;
     if (earlierLease !== 0n || earlierWrite?.expiry?.ttlSeconds !== undefined)
-      return this.#write(keyCopy, { ...createPut(keyCopy, valueCopy, { lease: earlierLease }), expiry: earlierWrite!.expiry });
+      return this.#write(keyCopy, {
+        ...createPut(keyCopy, valueCopy, { lease: earlierLease }),
+        expiry: earlierWrite!.expiry,
+      });
     const expiry = {
       ttlSeconds,
       // An earlier write of this function may have dropped the stored lease.
@@ -179,7 +183,10 @@ export class TransactionScope implements Transaction {
     };
     const isLeaseUnresolved = expiry.keepTtl || expiry.ttlSeconds !== undefined;
     this.hasExpiries ||= isLeaseUnresolved;
-    this.#write(keyCopy, { ...createPut(keyCopy, valueCopy, { lease }), expiry: isLeaseUnresolved ? expiry : undefined });
+    this.#write(keyCopy, {
+      ...createPut(keyCopy, valueCopy, { lease }),
+      expiry: isLeaseUnresolved ? expiry : undefined,
+    });
   }
 
   /** Reads the leases of the keys that must keep their TTL. The commit then depends on these keys too. */
@@ -311,7 +318,9 @@ export class TransactionScope implements Transaction {
 
   writesIf(conditions: readonly Condition[]): TransactionPlan {
     const then = [...this.#writes.values()].map((write) => withAbsoluteKey(write.operation));
-    const assumed = this.#assumptions.flatMap((assumption) => (typeof assumption === "function" ? assumption() : assumption));
+    const assumed = this.#assumptions.flatMap((assumption) =>
+      typeof assumption === "function" ? assumption() : assumption,
+    );
     return { conditions: [...assumed, ...conditions].map(withAbsoluteKey), then, otherwise: [] };
   }
 
@@ -385,7 +394,11 @@ export function withAbsoluteKey<T extends Condition | Operation>(step: T): T {
   return { ...step, isOutsideNamespace: true };
 }
 
-function createPut(key: Uint8Array, value: Uint8Array, options: { readonly lease?: bigint | undefined }): Write {
+function createPut(
+  key: Uint8Array,
+  value: Uint8Array,
+  options: { readonly lease?: bigint | undefined },
+): Write {
   const after = { key, value, createRevision: 0, modRevision: 0, version: 0, lease: options.lease ?? 0n };
   return { operation: operation.put(key, value, options), after: new KeyValue(after) };
 }
@@ -422,7 +435,9 @@ export function assume(tx: Transaction, condition: Assumption): void {
   if (tx instanceof TransactionScope) return tx.assume(condition);
   if (!(tx instanceof NamespaceView)) throw new TypeError("A condition must never be dropped");
   tx.scope.assume(() =>
-    (typeof condition === "function" ? condition() : [condition]).map((each) => absoluteGuard(each, tx.keys)!),
+    (typeof condition === "function" ? condition() : [condition]).map((each) =>
+      absoluteGuard(each, tx.keys)!,
+    ),
   );
 }
 

@@ -258,7 +258,10 @@ interface MessageWithHeader {
   readonly header?: etcdserverpb.ResponseHeader.$Properties | null;
 }
 
-function headerFields(response: MessageWithHeader): { readonly revision: number; readonly header: ResponseHeader } {
+function headerFields(response: MessageWithHeader): {
+  readonly revision: number;
+  readonly header: ResponseHeader;
+} {
   const header = responseHeader(response);
   return { revision: header.revision, header };
 }

@@ -69,7 +69,10 @@ export class RestoreCheck {
   /** Called for each delivery, before its items are used. Returns false if they are of another store. */
   accepts(origin: WatchOrigin, revision: number): boolean {
     const knownOrigin = this.#origin;
-    if (differ(knownOrigin?.clusterId, origin.clusterId) || differ(knownOrigin?.lineageMark, origin.lineageMark)) {
+    if (
+      differ(knownOrigin?.clusterId, origin.clusterId) ||
+      differ(knownOrigin?.lineageMark, origin.lineageMark)
+    ) {
       this.#reportRestore(origin, revision);
       return false;
     }
@@ -78,7 +81,8 @@ export class RestoreCheck {
     this.#behindSince = revision < this.#highestRevision ? (this.#behindSince ?? now) : undefined;
     this.#highestRevision = Math.max(this.#highestRevision, revision);
     const isBehind = now - (this.#behindSince ?? now) >= LAG_TOLERANCE_MS;
-    if (isBehind && !this.#isChecking && this.#confirmedRevision < this.#highestRevision) this.#checkWithLeader(origin);
+    if (isBehind && !this.#isChecking && this.#confirmedRevision < this.#highestRevision)
+      this.#checkWithLeader(origin);
     return true;
   }
 

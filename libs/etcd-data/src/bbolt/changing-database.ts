@@ -15,7 +15,8 @@ class ConcurrentCommitError extends Error {}
  */
 export class ChangingDatabase implements Disposable {
   #current:
-    { readonly file: InputFile; readonly reader: DatabaseReader; readonly isUnchanged: () => boolean } | undefined;
+    | { readonly file: InputFile; readonly reader: DatabaseReader; readonly isUnchanged: () => boolean }
+    | undefined;
 
   constructor(readonly path: string) {}
 
@@ -42,7 +43,8 @@ export class ChangingDatabase implements Disposable {
 
   #latestReader(): DatabaseReader {
     const current = this.#current;
-    if (current?.isUnchanged() && current.file.inode === statSync(this.path, { bigint: true }).ino) return current.reader;
+    if (current?.isUnchanged() && current.file.inode === statSync(this.path, { bigint: true }).ino)
+      return current.reader;
     this[Symbol.dispose]();
     using stack = new DisposableStack();
     const file = stack.use(new InputFile(this.path));

@@ -60,7 +60,8 @@ export class DatabaseReader {
 
 /** The root of a bucket's tree: a page of the file, or a page inside the bucket's value. */
 type Root =
-  { readonly pages: PageReader; readonly root: number } | { readonly pages: PageReader; readonly inline: Page };
+  | { readonly pages: PageReader; readonly root: number }
+  | { readonly pages: PageReader; readonly inline: Page };
 
 /** A map of keys to values. Buckets may contain other buckets. */
 export class BucketReader {
@@ -213,7 +214,8 @@ class PageReader {
     if (id < 2 || id >= meta.highWater) throw new CorruptDatabaseError(location, "there is no such page");
     const offset = id * meta.pageBytes;
     const firstPage = readAt(offset, meta.pageBytes);
-    if (firstPage.length < PAGE_HEADER_BYTES) throw new CorruptDatabaseError(location, "the file ends before it");
+    if (firstPage.length < PAGE_HEADER_BYTES)
+      throw new CorruptDatabaseError(location, "the file ends before it");
     const header = toDataView(firstPage);
     if (readUint64LE(header, 0) !== id)
       throw new CorruptDatabaseError(location, "it contains the number of another page");

@@ -58,9 +58,7 @@ export function readMeta(readAt: ReadAt): Meta {
       const meta = tryReadMeta(readAt, pageBytes);
       if (meta?.pageBytes === pageBytes) metas.push(meta);
     }
-  const [newest] = metas
-    .filter((meta) => meta !== undefined)
-    .sort((a, b) => b.transaction - a.transaction);
+  const [newest] = metas.filter((meta) => meta !== undefined).sort((a, b) => b.transaction - a.transaction);
   if (newest === undefined) throw new CorruptDatabaseError("meta pages", "both are invalid");
   return newest;
 }
@@ -79,7 +77,8 @@ function tryReadMeta(readAt: ReadAt, offset: number): Meta | undefined {
   if (bytes.length < META_BYTES) return undefined;
   const view = toDataView(bytes);
   if (view.getUint32(0, true) !== MAGIC || view.getUint32(4, true) !== VERSION) return undefined;
-  if (view.getBigUint64(CHECKSUM_OFFSET, true) !== fnv64a(bytes.subarray(0, CHECKSUM_OFFSET))) return undefined;
+  if (view.getBigUint64(CHECKSUM_OFFSET, true) !== fnv64a(bytes.subarray(0, CHECKSUM_OFFSET)))
+    return undefined;
   const pageBytes = view.getUint32(8, true);
   const isPageSize = pageBytes >= PAGE_BYTES_MIN && pageBytes <= PAGE_BYTES_MAX && isPowerOfTwo(pageBytes);
   const root = readUint64LE(view, 16);

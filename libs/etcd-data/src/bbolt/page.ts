@@ -46,7 +46,11 @@ export class Page {
     const valueOffset = keyOffset + this.#view.getUint32(offset + 8, true);
     const end = valueOffset + this.#view.getUint32(offset + 12, true);
     if (end > this.bytes.length) throw this.#corruptionError(`its element ${index} ends after the page`);
-    return { flags, key: this.bytes.subarray(keyOffset, valueOffset), value: this.bytes.subarray(valueOffset, end) };
+    return {
+      flags,
+      key: this.bytes.subarray(keyOffset, valueOffset),
+      value: this.bytes.subarray(valueOffset, end),
+    };
   }
 
   branchElement(index: number): BranchElement {

@@ -24,7 +24,11 @@ describe("the log of an etcd member", () => {
     expect(log).toMatchObject({ ...TEST_IDS, commit: 4, last: { term: 1, index: 5 } });
     const changes = [...log.changes(log.after(3))].map(({ index, data }) => {
       const request = decodeLoggedRequest(data);
-      return [index, request.kind, decodeUtf8("data" in request ? request.data.subarray(2) : new Uint8Array(0))];
+      return [
+        index,
+        request.kind,
+        decodeUtf8("data" in request ? request.data.subarray(2) : new Uint8Array(0)),
+      ];
     });
     expect(changes).toEqual([
       [4, "put", "key 4"],

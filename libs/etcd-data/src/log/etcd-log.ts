@@ -168,7 +168,11 @@ export class EtcdLog {
     const lastCommitted = this.#entryAt(Math.min(this.commit, this.last?.index ?? 0));
     if (lastCommitted === undefined) return undefined;
     let entry = this.#entryAt(Math.min(index, lastCommitted.index)) ?? this.#entries[0]!;
-    for (let bytes = 0, entriesLeft = margin.entries; bytes < margin.bytes && entriesLeft > 0; entriesLeft -= 1) {
+    for (
+      let bytes = 0, entriesLeft = margin.entries;
+      bytes < margin.bytes && entriesLeft > 0;
+      entriesLeft -= 1
+    ) {
       const previous = this.#entryAt(entry.index - 1);
       if (previous === undefined) break;
       if (entry.content.kind === "change") bytes += entry.content.location.length;
@@ -183,9 +187,11 @@ export class EtcdLog {
       memberId: hexId(this.memberId),
       clusterId: hexId(this.clusterId),
       commit: this.commit,
-      snapshots: [...new Map(this.snapshots.map((snapshot) => [`${snapshot.term} ${snapshot.index}`, snapshot])).values()].slice(
-        -BOOKMARK_SNAPSHOTS_MAX,
-      ),
+      snapshots: [
+        ...new Map(
+          this.snapshots.map((snapshot) => [`${snapshot.term} ${snapshot.index}`, snapshot]),
+        ).values(),
+      ].slice(-BOOKMARK_SNAPSHOTS_MAX),
       outline: this.#outline(outlineAfter)
         .filter((earlier) => earlier.index < entry.index)
         .map(({ record }) => Buffer.from(record!).toString("base64")),
@@ -219,7 +225,10 @@ export class EtcdLog {
     if (startsBeforeBookmark && index < from.outlineAfter)
       throw new CorruptLogError(from.file, `the bookmark lacks the entries behind ${index}`);
     const fromBookmark = (startsBeforeBookmark ? from.outline : []).map((text) =>
-      toLocatedEntry({ kind: "entry", data: Buffer.from(text, "base64"), offset: 0, frame: 0, checksum: 0 }, 0),
+      toLocatedEntry(
+        { kind: "entry", data: Buffer.from(text, "base64"), offset: 0, frame: 0, checksum: 0 },
+        0,
+      ),
     );
     const fromLog = this.after(startsBeforeBookmark ? from.index - 1 : index) as readonly LocatedEntry[];
     return [...fromBookmark, ...fromLog].filter((entry) => entry.index > index && entry.record !== undefined);
@@ -317,7 +326,15 @@ function toLocatedEntry(record: LogRecord, file: number): LocatedEntry {
   const { frame, checksum } = record;
   const content = decodeContent(entry, record, file);
   const isOutline = content !== NO_OP_CONTENT && content.kind !== "change";
-  return { term, index, content, file, frame, checksum, record: isOutline ? copyBytes(record.data) : undefined };
+  return {
+    term,
+    index,
+    content,
+    file,
+    frame,
+    checksum,
+    record: isOutline ? copyBytes(record.data) : undefined,
+  };
 }
 
 function decodeContent(entry: EtcdEntry, record: LogRecord, file: number): LoggedEntry["content"] {

@@ -11,7 +11,11 @@ export function readLogFile(path: string, offset: number): Uint8Array {
   const bytes = new Uint8Array(Math.max(file.size - offset, 0));
   const view = toDataView(bytes);
   let bytesRead = 0;
-  for (let frameOffset: number | undefined = 0; frameOffset !== undefined; frameOffset = frameEnd(view, frameOffset)) {
+  for (
+    let frameOffset: number | undefined = 0;
+    frameOffset !== undefined;
+    frameOffset = frameEnd(view, frameOffset)
+  ) {
     if (frameOffset + LENGTH_BYTES > bytesRead)
       bytesRead += file.readInto(
         bytes.subarray(bytesRead, Math.min(frameOffset + BLOCK_BYTES, bytes.length)),

@@ -29,7 +29,8 @@ export function writeRestoredDatabase(
     for (const rows of parts) for (const { key, value } of rows) writer.put(key, value);
   };
   const main = readEtcdRevisions(reader).revision + request.revisionBump;
-  const bumpedRevisionKeys = request.revisionBump > 0 ? [revisionKey({ main, sub: 0, isTombstone: false })] : [];
+  const bumpedRevisionKeys =
+    request.revisionBump > 0 ? [revisionKey({ main, sub: 0, isTombstone: false })] : [];
   const { index, term } = restoredPosition(request);
   const meta = [
     ...reader.readAllRows(META),

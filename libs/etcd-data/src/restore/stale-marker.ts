@@ -45,7 +45,11 @@ export function detectStaleness(reader: DatabaseReader, readAt: ReadAt): Stalene
   // The higher offset is tried first, because the lower one may have the marker of an earlier takeover.
   const marker = [MEBIBYTE, 0]
     .map((gap) => readAt(firstFreeOffset(reader) + gap, MARKER_TEXT.length + 16))
-    .find((bytes) => bytes.length === MARKER_TEXT.length + 16 && equalBytes(bytes.subarray(0, MARKER_TEXT.length), MARKER_TEXT));
+    .find(
+      (bytes) =>
+        bytes.length === MARKER_TEXT.length + 16 &&
+        equalBytes(bytes.subarray(0, MARKER_TEXT.length), MARKER_TEXT),
+    );
   if (marker === undefined) return undefined;
   if (readUint64(marker, MARKER_TEXT.length) === reader.meta.transaction) return "left-behind";
   const laterChanges = new EtcdHistory(reader).changes(readUint64(marker, MARKER_TEXT.length + 8) + 1);

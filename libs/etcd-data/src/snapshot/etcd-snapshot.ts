@@ -138,7 +138,11 @@ export class EtcdSnapshot implements AsyncDisposable {
           .forEach((version) => this.#retain(version));
       case "event":
         for (const event of changesAfter(key, value, this.#compactRevision())) {
-          const changeKey = revisionKey({ main: event.main, sub: event.sub, isTombstone: event.kind === "delete" });
+          const changeKey = revisionKey({
+            main: event.main,
+            sub: event.sub,
+            isTombstone: event.kind === "delete",
+          });
           this.#writer.put(changeKey, encodeEtcdChange(event));
         }
         return;

@@ -31,7 +31,9 @@ export function fileHash(reader: DatabaseReader, upTo: number): FileHash | "comp
   let hash = crc32c(EtcdBucket.KEY);
   for (const { stored, main, isTombstone, row } of changesUpTo(reader, hashRevision)) {
     // If no key exists, etcd hashes all versions that a compaction has left.
-    const isRetained = !isTombstone && (modRevisionByKey.size === 0 || modRevisionByKey.get(binaryString(stored.key)) === main);
+    const isRetained =
+      !isTombstone &&
+      (modRevisionByKey.size === 0 || modRevisionByKey.get(binaryString(stored.key)) === main);
     if (main > compactRevision || isRetained) hash = crc32c(row.value, crc32c(row.key, hash));
   }
   return { hash, hashRevision, compactRevision };

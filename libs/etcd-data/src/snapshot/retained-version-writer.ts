@@ -38,7 +38,9 @@ export class RetainedVersionWriter implements AsyncDisposable {
     const { modRevision: main, key, value } = version;
     // Empty bytes stand for a large value that arrives later. This is unambiguous, because no encoded change is empty.
     const change =
-      value instanceof UnreadValue ? EMPTY_BYTES : encodeEtcdChange({ kind: "put", kv: { ...version, value } });
+      value instanceof UnreadValue
+        ? EMPTY_BYTES
+        : encodeEtcdChange({ kind: "put", kv: { ...version, value } });
     // Copied, because a view would keep the whole chunk in memory.
     this.#sorter.add({ main, key: copyBytes(key), value: change });
   }

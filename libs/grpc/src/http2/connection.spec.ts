@@ -79,9 +79,9 @@ describe("Http2Connection", () => {
             stream.end(bytes);
             return responseOf(stream);
           });
-          expect((await Promise.all(responses)).map((response, at) => response.equals(sent[at]!))).not.toContain(
-            false,
-          );
+          expect(
+            (await Promise.all(responses)).map((response, at) => response.equals(sent[at]!)),
+          ).not.toContain(false);
           session.destroy();
         },
       ),

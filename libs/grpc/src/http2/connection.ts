@@ -19,7 +19,13 @@ import {
   WINDOW_BYTES,
   WINDOW_BYTES_MAX,
 } from "./frames";
-import { HeaderDecoder, LIST_BYTES_MAX, type HeaderFault, BAD_REQUEST, refusalStatus } from "./header-decoder";
+import {
+  HeaderDecoder,
+  LIST_BYTES_MAX,
+  type HeaderFault,
+  BAD_REQUEST,
+  refusalStatus,
+} from "./header-decoder";
 import { encodeHeaders, NO_TABLE } from "./header-encoder";
 import { PSEUDO, Role } from "./header-field";
 import { Http2FrameWriter } from "./frame-writer";
@@ -219,7 +225,12 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       type = FrameType.CONTINUATION;
       flags = 0;
     }
-    this.#output.frame(type, flags | Flag.END_HEADERS, stream.id, offset === 0 ? block : block.subarray(offset));
+    this.#output.frame(
+      type,
+      flags | Flag.END_HEADERS,
+      stream.id,
+      offset === 0 ? block : block.subarray(offset),
+    );
   }
 
   pump(stream: Http2Stream): void {
@@ -342,7 +353,8 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   /** Starts or stops the timer that disconnects a client which begins to send headers, or its first settings, and doesn't finish. */
   #updateHeadersTimer(): void {
     const { isAwaitingHeaders, completed } = this.#reader;
-    if (isAwaitingHeaders && this.#headersTimer !== undefined && completed === this.#framesAtTimerStart) return;
+    if (isAwaitingHeaders && this.#headersTimer !== undefined && completed === this.#framesAtTimerStart)
+      return;
     this.#headersTimer?.cancel();
     this.#headersTimer = undefined;
     this.#framesAtTimerStart = completed;
@@ -452,7 +464,11 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     const stream = this.#streams.get(id);
     if (stream === undefined) return this.#handleDataOnClosedStream(id, bytes, isEnd);
     stream.receiveWindow -= bytes;
-    if (stream.clientHasEnded || stream.receiveWindow < 0 || !matchesContentLength(stream, data.length, isEnd)) {
+    if (
+      stream.clientHasEnded ||
+      stream.receiveWindow < 0 ||
+      !matchesContentLength(stream, data.length, isEnd)
+    ) {
       this.#replenishWindow(bytes);
       if (stream.clientHasEnded) return this.#failStream(stream, ErrorCode.STREAM_CLOSED);
       if (stream.receiveWindow < 0) return this.#failStream(stream, ErrorCode.FLOW_CONTROL_ERROR);

@@ -97,7 +97,12 @@ export class FrameReader {
       const end = offset + FRAME_HEAD_BYTES + length;
       if (end > bytes.length) break;
       const stream = bytes.readUInt32BE(offset + 5) & STREAM_MAX;
-      this.#dispatchFrame(bytes[offset + 3]!, bytes[offset + 4]!, stream, bytes.subarray(offset + FRAME_HEAD_BYTES, end));
+      this.#dispatchFrame(
+        bytes[offset + 3]!,
+        bytes[offset + 4]!,
+        stream,
+        bytes.subarray(offset + FRAME_HEAD_BYTES, end),
+      );
       if (this.#block === undefined) this.#completedFrames += 1;
       offset = end;
     }

@@ -43,13 +43,15 @@ export class HeaderDecoder {
         if (size === undefined || bytes > 0 || !this.#table.resize(size)) return "undecodable";
         continue;
       }
-      const field = (first & 0x80) !== 0 ? this.#readIndexedField() : this.#readLiteralField((first & 0x40) !== 0);
+      const field =
+        (first & 0x80) !== 0 ? this.#readIndexedField() : this.#readLiteralField((first & 0x40) !== 0);
       if (field === undefined) return "undecodable";
       const { name, value, roles: fieldRoles } = field;
       bytes += name.length + value.length + FIELD_OVERHEAD_BYTES;
       if (bytes > LIST_BYTES_MAX) continue; // the rest may still change the table
       const previousValue = headers[name];
-      headers[name] = previousValue === undefined ? value : `${previousValue}${name === "cookie" ? "; " : ", "}${value}`;
+      headers[name] =
+        previousValue === undefined ? value : `${previousValue}${name === "cookie" ? "; " : ", "}${value}`;
       // Pseudo-header fields come first, and only once (RFC 9113, section 8.3). So does content-length.
       const uniqueRoles = fieldRoles & (PSEUDO | Role.CONTENT_LENGTH);
       if ((uniqueRoles & roles) !== 0 || ((fieldRoles & PSEUDO) !== 0 && (roles & Role.REGULAR) !== 0))

@@ -34,7 +34,8 @@ function encodeBlock(headers: OutgoingHttpHeaders): Buffer {
   for (const [name, value] of Object.entries(fields)) {
     const lower = name.toLowerCase();
     if (value === undefined || CONNECTION_FIELDS.has(lower)) continue;
-    for (const item of Array.isArray(value) ? value : [value]) pushField(bytes, lower, sanitizeValue(`${item}`));
+    for (const item of Array.isArray(value) ? value : [value])
+      pushField(bytes, lower, sanitizeValue(`${item}`));
   }
   return Buffer.from(bytes);
 }

@@ -14,7 +14,11 @@ export type GetRoute = readonly [path: string, handler: HttpHandler];
  *
  * @param checks In the order in which they are shown. A probe without checks always succeeds.
  */
-export function probeRoutes(probe: Probe, checks: readonly HealthCheck[], registry: MetricRegistry): GetRoute[] {
+export function probeRoutes(
+  probe: Probe,
+  checks: readonly HealthCheck[],
+  registry: MetricRegistry,
+): GetRoute[] {
   const instrumentedChecks = checks.map((check) => withMetrics(probe, check, registry));
   return [
     [`/${probe}`, probeHandler(instrumentedChecks)],
@@ -29,7 +33,10 @@ export function probeRoutes(probe: Probe, checks: readonly HealthCheck[], regist
  */
 export function healthRoute(
   registry: MetricRegistry,
-  checkHealth: (query: URLSearchParams, report: (reason: string | undefined, warning?: string) => void) => void,
+  checkHealth: (
+    query: URLSearchParams,
+    report: (reason: string | undefined, warning?: string) => void,
+  ) => void,
 ): GetRoute {
   const success = registry.counter(
     "etcd_server_health_success",
@@ -106,7 +113,9 @@ function probeHandler(checks: readonly HealthCheck[]): HttpHandler {
     const query = queryOf(request);
     const excluded = query.getAll("exclude");
     const selectedChecks = checks.filter(({ name }) => !excluded.includes(name));
-    runHealthChecks(selectedChecks, (faults) => sendProbeResult(response, selectedChecks, faults, query.has("verbose")));
+    runHealthChecks(selectedChecks, (faults) =>
+      sendProbeResult(response, selectedChecks, faults, query.has("verbose")),
+    );
   };
 }
 

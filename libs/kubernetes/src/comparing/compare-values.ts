@@ -68,7 +68,8 @@ function compareObjects(before: JsonObject, after: JsonObject, options: CompareO
   const shown = options.showNoise ? all : withoutNoise(all);
   const secrets = options.showSecrets ? [] : secretPaths([before, after]);
   // `managedFields` doesn't record who removed a field, so across several writes a removal may have come from any writer.
-  const mayHaveOtherWriter = options.spansWrites === true && shown.some((difference) => difference.after === undefined);
+  const mayHaveOtherWriter =
+    options.spansWrites === true && shown.some((difference) => difference.after === undefined);
   return {
     differences: shown.map((difference) =>
       toDifference(

@@ -30,7 +30,11 @@ export function toDifference({ path, before, after }: JsonDifference, isHidden: 
   const lines =
     typeof before === "string" && typeof after === "string" ? changedLines(before, after) : undefined;
   if (lines !== undefined) return { ...common, lines };
-  return { ...common, ...(before === undefined ? {} : { before }), ...(after === undefined ? {} : { after }) };
+  return {
+    ...common,
+    ...(before === undefined ? {} : { before }),
+    ...(after === undefined ? {} : { after }),
+  };
 }
 
 /** Formats a difference as lines of text. Control characters are escaped, and long values are shortened. */
@@ -65,7 +69,9 @@ function changedLines(before: string, after: string): string[] | undefined {
 
 function valueText(json: Json | undefined): string {
   if (json === undefined) return "(none)";
-  return typeof json === "string" && UNQUOTED_TEXT.test(json) && !LOOKS_LIKE_LITERAL.test(json) ? json : jsonText(json);
+  return typeof json === "string" && UNQUOTED_TEXT.test(json) && !LOOKS_LIKE_LITERAL.test(json)
+    ? json
+    : jsonText(json);
 }
 
 /** Shortens a text to the part around a position. */

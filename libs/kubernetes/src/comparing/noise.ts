@@ -25,6 +25,8 @@ export function withoutNoise(differences: readonly JsonDifference[]): JsonDiffer
     ({ path: [first, second] }) => first !== "status" && !(first === "metadata" && BOOKKEEPING.has(second)),
   );
   // `kubectl apply` repeats the other differences in this annotation.
-  const withoutLastApplied = relevant.filter(({ path }) => path[0] !== "metadata" || path[2] !== LAST_APPLIED);
+  const withoutLastApplied = relevant.filter(
+    ({ path }) => path[0] !== "metadata" || path[2] !== LAST_APPLIED,
+  );
   return withoutLastApplied.length > 0 ? withoutLastApplied : relevant;
 }

@@ -26,7 +26,9 @@ export function decodeCbor(bytes: Uint8Array): Json | undefined {
     if (depth > DEPTH_MAX || info > 27) throw new RangeError("The value is too deep, or has no length.");
     const start = offset;
     const argument =
-      info < 24 ? BigInt(info) : readBytes(2 ** (info - 24)).reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
+      info < 24
+        ? BigInt(info)
+        : readBytes(2 ** (info - 24)).reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
     const count = Number(argument);
     switch (head >> 5) {
       case MAJOR.unsigned:

@@ -110,10 +110,13 @@ function timeJson(fields: JsonObject, hasMicroseconds: boolean): Json | undefine
   if (Object.keys(fields).length === 0) return null;
   const seconds = Number(valueAt(fields, "seconds") ?? 0);
   const nanos = Number(valueAt(fields, "nanos") ?? 0);
-  if (seconds < TIMESTAMP_SECONDS.min || seconds >= TIMESTAMP_SECONDS.max || nanos < 0 || nanos >= 1e9) return undefined;
+  if (seconds < TIMESTAMP_SECONDS.min || seconds >= TIMESTAMP_SECONDS.max || nanos < 0 || nanos >= 1e9)
+    return undefined;
   // eslint-disable-next-line no-restricted-globals -- This formats a given time, and reads no clock.
   const dateAndTime = new Date(seconds * 1000).toISOString().slice(0, -".000Z".length);
-  return hasMicroseconds ? `${dateAndTime}.${String(Math.floor(nanos / 1000)).padStart(6, "0")}Z` : `${dateAndTime}Z`;
+  return hasMicroseconds
+    ? `${dateAndTime}.${String(Math.floor(nanos / 1000)).padStart(6, "0")}Z`
+    : `${dateAndTime}Z`;
 }
 
 function wrapper(type: string, row: string, toJson: Wrapper["toJson"]): [string, Wrapper] {

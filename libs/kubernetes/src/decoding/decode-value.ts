@@ -28,7 +28,8 @@ export function decodeValue(value: Uint8Array): StoredValue {
     const start = utf8Text(value.subarray(ENCRYPTED.length, KEY_NAME_BYTES_MAX));
     return { format: "encrypted", keyName: /^([^:]+:[^:]+:[^:]+):/.exec(start)?.[1] };
   }
-  if (startsWith(value, PROTOBUF)) return toStoredValue("protobuf", decodeEnvelope(value.subarray(PROTOBUF.length)));
+  if (startsWith(value, PROTOBUF))
+    return toStoredValue("protobuf", decodeEnvelope(value.subarray(PROTOBUF.length)));
   if (startsWith(value, CBOR)) return toStoredValue("cbor", decodeCbor(value));
   return toStoredValue("json", startsWith(value, "{") ? parseJson(validText(value) ?? "") : undefined);
 }

@@ -8,7 +8,13 @@ export type PropertyPath = readonly string[];
 
 const HIDDEN = "(hidden)";
 /** The properties of a Secret that may be shown. All others are hidden, so a property that the schema lacks is safe too. */
-const PUBLIC_PROPERTIES: ReadonlySet<string> = new Set(["apiVersion", "kind", "metadata", "type", "immutable"]);
+const PUBLIC_PROPERTIES: ReadonlySet<string> = new Set([
+  "apiVersion",
+  "kind",
+  "metadata",
+  "type",
+  "immutable",
+]);
 /** The annotations in which kubectl, kapp, Rancher, OpenShift and others keep a copy of the object or of its data. */
 const COPY_ANNOTATION_NAME = /applied|original|secret\.value/i;
 /** Matches an annotation value that may be a copy of a Secret: a JSON or YAML manifest, or gzip or zip in base64. Such a copy may contain data that the Secret no longer has. */
@@ -39,10 +45,13 @@ export function secretPaths(versions: readonly JsonObject[]): PropertyPath[] {
   texts.delete("");
   const encodings = [...texts];
   const mayRepeatSecret = (value: Json): boolean =>
-    typeof value !== "string" || COPY_ANNOTATION_VALUE.test(value) || encodings.some((text) => value.includes(text));
+    typeof value !== "string" ||
+    COPY_ANNOTATION_VALUE.test(value) ||
+    encodings.some((text) => value.includes(text));
   for (const version of versions)
     for (const [name, value] of Object.entries(objectAt(version, "metadata", "annotations") ?? {}))
-      if (COPY_ANNOTATION_NAME.test(name) || mayRepeatSecret(value)) paths.push(["metadata", "annotations", name]);
+      if (COPY_ANNOTATION_NAME.test(name) || mayRepeatSecret(value))
+        paths.push(["metadata", "annotations", name]);
   return paths;
 }
 

@@ -37,7 +37,8 @@ export function decodeBase64Text(base64: string): string | undefined {
  * @param prefix One character for each byte.
  */
 export function startsWith(bytes: Uint8Array, prefix: string): boolean {
-  for (let index = 0; index < prefix.length; index += 1) if (bytes[index] !== prefix.charCodeAt(index)) return false;
+  for (let index = 0; index < prefix.length; index += 1)
+    if (bytes[index] !== prefix.charCodeAt(index)) return false;
   return true;
 }
 

@@ -84,7 +84,8 @@ export function jsonText(json: Json): string {
 /** Compares two JSON values deeply. The order of an object's properties doesn't matter. */
 export function equalJson(a: Json | undefined, b: Json | undefined): boolean {
   if (a === b || Object.is(a, b)) return true;
-  if (isList(a)) return isList(b) && a.length === b.length && a.every((item, index) => equalJson(item, b[index]));
+  if (isList(a))
+    return isList(b) && a.length === b.length && a.every((item, index) => equalJson(item, b[index]));
   if (!isObject(a) || !isObject(b)) return false;
   const names = Object.keys(a);
   return (

@@ -26,7 +26,8 @@ const schemaCache = new Map<string, MessageSchema>();
 
 /** Returns the schema of a message type, or `undefined` for a scalar type. */
 export function messageSchema(type: string): MessageSchema | undefined {
-  if (!schemaCache.has(type) && Object.hasOwn(MESSAGES, type)) schemaCache.set(type, parseFields(MESSAGES[type]!));
+  if (!schemaCache.has(type) && Object.hasOwn(MESSAGES, type))
+    schemaCache.set(type, parseFields(MESSAGES[type]!));
   return schemaCache.get(type);
 }
 

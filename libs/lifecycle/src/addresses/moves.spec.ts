@@ -1,4 +1,10 @@
-import { activeRecordWith, effectsOf, NO_EFFECT, runReview, createReviewInput } from "../../testing/running-member";
+import {
+  activeRecordWith,
+  effectsOf,
+  NO_EFFECT,
+  runReview,
+  createReviewInput,
+} from "../../testing/running-member";
 import {
   nextStepWithAdvice,
   createStartInput,
@@ -58,7 +64,10 @@ describe("a member with data at a new address", () => {
 
   it("forgets all vacated addresses when it returns to one", () => {
     const directory = withVacated([...vacated, { memberId: 2n, url: "http://m2" }]);
-    expect(decideNext({ peerUrls: ["http://old"] }, directory)).toEqual({ kind: "write", ...withVacated(undefined) });
+    expect(decideNext({ peerUrls: ["http://old"] }, directory)).toEqual({
+      kind: "write",
+      ...withVacated(undefined),
+    });
   });
 });
 
@@ -83,7 +92,11 @@ describe("a running member", () => {
     ],
     ["it knows no members yet", { members: [] }, true],
     ["a member doesn't say where it is", { responses: { notices: [LEADER] } }, true],
-    ["another member is at a listed address", { responses: { notices: [{ ...notices[0]!, sender: 3n }] } }, true],
+    [
+      "another member is at a listed address",
+      { responses: { notices: [{ ...notices[0]!, sender: 3n }] } },
+      true,
+    ],
     ["another process answers there", { responses: { serverInfos: [serverInfo("old")] } }, true],
     [
       "the list has given the address to another member",
@@ -120,7 +133,10 @@ describe("a running member that has moved", () => {
   });
 
   it("calls a peer that answers, unless its original does too", () => {
-    expect(moved({ serverInfos: [at("m2")] })).toMatchObject({ urlsToDial: ["http://m2"], otherCluster: undefined });
+    expect(moved({ serverInfos: [at("m2")] })).toMatchObject({
+      urlsToDial: ["http://m2"],
+      otherCluster: undefined,
+    });
     expect(moved({ serverInfos: [at("m1"), at("m2")] })).toMatchObject({
       urlsToDial: [],
       otherCluster: { twin: "original", mayBeIdle: true },

@@ -55,20 +55,28 @@ export function stillVacated(
   const isListCurrent =
     members.length > 0 &&
     members.every(({ id, peerUrls }) =>
-      announcements.some((member) => member.sender === id && member.peerUrls?.some((url) => peerUrls.includes(url))),
+      announcements.some(
+        (member) => member.sender === id && member.peerUrls?.some((url) => peerUrls.includes(url)),
+      ),
     );
   const isReassigned = (vacated: VacatedAddress): boolean =>
     members.some(({ id, peerUrls }) => id !== vacated.memberId && peerUrls.includes(vacated.url));
   return mergeVacated(announcements).filter(
     (vacated) =>
-      !inUse.includes(vacated.url) && !isReassigned(vacated) && (!isListCurrent || flags.seedPeerUrls.includes(vacated.url)),
+      !inUse.includes(vacated.url) &&
+      !isReassigned(vacated) &&
+      (!isListCurrent || flags.seedPeerUrls.includes(vacated.url)),
   );
 }
 
 /** Merges the vacated addresses that several members report. If a moved member is itself among the senders, only its own report counts for its moves. */
 export function mergeVacated(announcements: readonly AddressAnnouncement[]): VacatedAddress[] {
   const reported = announcements.flatMap(({ sender, vacated = [] }) =>
-    vacated.filter(({ memberId }) => memberId === sender || !announcements.some((other) => other.sender === memberId)),
+    vacated.filter(
+      ({ memberId }) => memberId === sender || !announcements.some((other) => other.sender === memberId),
+    ),
   );
-  return [...new Map(reported.map((entry) => [entry.url, entry])).values()].sort((a, b) => (a.url < b.url ? -1 : 1));
+  return [...new Map(reported.map((entry) => [entry.url, entry])).values()].sort((a, b) =>
+    a.url < b.url ? -1 : 1,
+  );
 }

@@ -62,7 +62,11 @@ const PLACEHOLDER_URL = /\/\/(?:localhost:2380$|0\.0\.0\.0:|\[::\]:)/;
  * Whether `--force-new-cluster` replaces the member's address in the list. As in etcd, it usually doesn't. But new members call the listed
  * address, which is that of another machine if the data are a clone with a new name, or were swapped with those of another member.
  */
-export function forceReplacesPeerUrls(self: ListEntry, members: readonly ListEntry[], isRenamed: boolean): boolean {
+export function forceReplacesPeerUrls(
+  self: ListEntry,
+  members: readonly ListEntry[],
+  isRenamed: boolean,
+): boolean {
   const urlOwner = members.find(({ peerUrls }) => peerUrls.some((url) => self.peerUrls.includes(url)));
   if (self.peerUrls.some((url) => PLACEHOLDER_URL.test(url))) return false;
   return urlOwner === undefined ? isRenamed : urlOwner.id !== self.id;

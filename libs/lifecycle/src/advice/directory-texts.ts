@@ -9,7 +9,10 @@ export const DIRECTORY_CHANGE_TEXTS: Readonly<Record<DirectoryChange, string>> =
   "etcd-ran-again": "etcd has run again after a takeover that did not finish",
 };
 
-export function directoryProblemText(problem: DirectoryProblem, { folder: directory, member, own }: DataDirectoryPaths): string {
+export function directoryProblemText(
+  problem: DirectoryProblem,
+  { folder: directory, member, own }: DataDirectoryPaths,
+): string {
   const howToDecide = `Decide for all members, while all are stopped: to go on with the data of etcd, move ${own} away on each`;
   switch (problem.kind) {
     case "half-restored":

@@ -65,7 +65,9 @@ export function lossLines(report: LossReport): string[] {
 
 function alternativeLines({ chosen: { name }, lost, lacksAnyWrites }: Alternative): string[] {
   return lost.length === 0
-    ? [`With --use ${name}, no copy above has more${lacksAnyWrites ? ", except what was given up earlier" : ""}.`]
+    ? [
+        `With --use ${name}, no copy above has more${lacksAnyWrites ? ", except what was given up earlier" : ""}.`,
+      ]
     : [`With --use ${name} instead:`, ...lost.map((writes) => `  ${lostWritesText(writes)}`)];
 }
 
@@ -83,7 +85,9 @@ function lostWritesText({ copy, loss, isSerious }: LostWrites): string {
       return [
         `LOST: what ${name} has beyond this copy: ${revisionRangeText({ fromRevision, toRevision })}${unappliedText}.`,
         ...(isExact ? [] : [uncertaintyText]),
-        ...(committedRevision < toRevision ? [`Those after ${committedRevision} may never have been acknowledged.`] : []),
+        ...(committedRevision < toRevision
+          ? [`Those after ${committedRevision} may never have been acknowledged.`]
+          : []),
       ].join(" ");
     }
     case "unacknowledged":

@@ -36,7 +36,11 @@ export type RefusalReason =
   | { readonly kind: "not-listed" }
   | { readonly kind: "name-in-use" }
   | { readonly kind: "admission-refused" | "rejoin-refused"; readonly verdict: LeaderRefusal }
-  | { readonly kind: "healing-refused"; readonly verdict: LeaderRefusal; readonly dataProblem: UnusableDataReason }
+  | {
+      readonly kind: "healing-refused";
+      readonly verdict: LeaderRefusal;
+      readonly dataProblem: UnusableDataReason;
+    }
   | { readonly kind: "join-refused" | "join-unanswered"; readonly problems: readonly UrlProblem[] }
   | { readonly kind: "brokers-unanswered" }
   | {

@@ -14,7 +14,11 @@ export interface UrlProblem {
 export type WaitReason =
   /** `mayLeaveOut` is true if this service has the flag `--initial-cluster-without`. */
   | { readonly kind: "founders-missing"; readonly names: readonly string[]; readonly mayLeaveOut: boolean }
-  | { readonly kind: "cluster-has-run"; readonly hasLostData: boolean; readonly copies: readonly MemberWithData[] }
+  | {
+      readonly kind: "cluster-has-run";
+      readonly hasLostData: boolean;
+      readonly copies: readonly MemberWithData[];
+    }
   | {
       readonly kind: "cluster-silent";
       readonly cluster: string;
@@ -126,7 +130,9 @@ export function describeWait(reason: WaitReason): WaitDescription {
       return { text: `healing waits: ${reason.problem}` };
     case "admission": {
       const { delay, dataProblem } = reason;
-      const data = dataProblem ? `. This member can't go on with its data: ${unusableDataText(dataProblem)}` : "";
+      const data = dataProblem
+        ? `. This member can't go on with its data: ${unusableDataText(dataProblem)}`
+        : "";
       if (delay.kind === "leader-waits") return { text: `healing waits: ${delay.why}${data}` };
       // The member's own cluster may be gone for good, with another one in its place.
       const remedy =
@@ -140,7 +146,9 @@ export function noLeaderText(noLeader: NoLeader): string {
   if (noLeader.kind === "two-leaders")
     return `TWO CLUSTERS of this name run, led by ${noLeader.names.join(" and by ")}`;
   const running =
-    noLeader.reachable.length === 0 ? "No member with data answers" : `Only ${noLeader.reachable.join(", ")} can be heard`;
+    noLeader.reachable.length === 0
+      ? "No member with data answers"
+      : `Only ${noLeader.reachable.join(", ")} can be heard`;
   return `this member sees no leader. ${running}. Healing needs a majority of the voters without this member, which a cluster of one or two never has. A witness can stand in for that majority, unless this member has served alone`;
 }
 

@@ -35,7 +35,13 @@ function decide(
     .filter(([id]) => id !== self)
     .map(([id, name]) => ({ id, name, response: responses[name] }));
   const clusterIdOf = (directories?: ReadonlyMap<bigint, string>): bigint => BigInt(directories?.size ?? 0);
-  return decideBootstrap({ self, directoryId: `${NAMES.get(self)}1`, without, others, deriveClusterId: clusterIdOf });
+  return decideBootstrap({
+    self,
+    directoryId: `${NAMES.get(self)}1`,
+    without,
+    others,
+    deriveClusterId: clusterIdOf,
+  });
 }
 
 describe("an initial member with an empty disk", () => {

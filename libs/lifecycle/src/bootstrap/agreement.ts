@@ -43,7 +43,9 @@ export type BootstrapDecision =
 /** Decides whether an initial member with an empty disk may begin. It may if the cluster began with this disk, or if every initial member is empty. */
 export function decideBootstrap(input: BootstrapInput): BootstrapDecision {
   const { self, directoryId, others, deriveClusterId } = input;
-  const startedMembers = others.flatMap(({ name, response }) => (response?.kind === "begun" ? [{ name, ...response }] : []));
+  const startedMembers = others.flatMap(({ name, response }) =>
+    response?.kind === "begun" ? [{ name, ...response }] : [],
+  );
   const agreedDirectoryIds = startedMembers.map(({ agreement }) => agreement?.directories.get(self));
   const existingAgreement = startedMembers[agreedDirectoryIds.indexOf(directoryId)]?.agreement;
   if (existingAgreement !== undefined) return { kind: "begin", agreement: existingAgreement, isNew: false };
@@ -63,7 +65,8 @@ export function decideBootstrap(input: BootstrapInput): BootstrapDecision {
 
   const directories = new Map(present.map((initialMember) => [initialMember.id, initialMember.directoryId]));
   const eligibleIds = present.map(({ id }) => id).filter((id) => !excluded.has(id));
-  if (eligibleIds.some((id) => id < self) || !eligibleIds.includes(self)) return { kind: "wait", missing: [] };
+  if (eligibleIds.some((id) => id < self) || !eligibleIds.includes(self))
+    return { kind: "wait", missing: [] };
   const hasInitialBackup = present.some((initialMember) => initialMember.hasInitialBackup) || undefined;
   return {
     kind: "begin",

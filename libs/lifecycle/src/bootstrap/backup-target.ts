@@ -22,7 +22,9 @@ export function areAllBackupsIgnored({ last, listedAt }: ListedBackups, until: n
 }
 
 /** What an initial member has found out about backups. */
-export type BackupFindings = { readonly [Name in "backups" | "initialBackup"]?: QueryResponses[Name] | undefined };
+export type BackupFindings = {
+  readonly [Name in "backups" | "initialBackup"]?: QueryResponses[Name] | undefined;
+};
 
 /**
  * Checks that the backup target and the initial backup allow a new cluster. This comes before the agreement, which binds every later start: a refused initial member must still be able to join a cluster that comes back.

@@ -1,5 +1,11 @@
 import { deriveLineageMark } from "@quorate/lineage";
-import { peerResponses, begunResponse, EMPTY_RESPONSE, INITIAL_MEMBERS, initialMemberStep } from "../../testing/empty-initial-member";
+import {
+  peerResponses,
+  begunResponse,
+  EMPTY_RESPONSE,
+  INITIAL_MEMBERS,
+  initialMemberStep,
+} from "../../testing/empty-initial-member";
 import {
   nextStepWithAdvice,
   AGREEMENT,
@@ -36,22 +42,26 @@ describe("an empty initial member", () => {
       kind: "write",
       record: { ...NO_RECORD, directoryId: "new" },
     });
-    expect(initialMemberStep({ initialMembers: undefined })).toEqual(queryStep("initialMembers", { self: 1n }));
-    expect(initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: undefined })).toEqual(
-      queryStep("notices"),
+    expect(initialMemberStep({ initialMembers: undefined })).toEqual(
+      queryStep("initialMembers", { self: 1n }),
     );
-    expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE))).toHaveProperty("record.lineage", {
-      clusterId: 8n,
-      ancestors: [],
-    });
-    expect(decideNext({ initialMembers: INITIAL_MEMBERS }, emptyDirectoryWith({ agreement: AGREEMENT }))).toHaveProperty(
-      "record.identity",
+    expect(
+      initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: undefined }),
+    ).toEqual(queryStep("notices"));
+    expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE))).toHaveProperty(
+      "record.lineage",
       {
-        ...IDENTITY,
-        hasRun: false,
-        peers: [],
+        clusterId: 8n,
+        ancestors: [],
       },
     );
+    expect(
+      decideNext({ initialMembers: INITIAL_MEMBERS }, emptyDirectoryWith({ agreement: AGREEMENT })),
+    ).toHaveProperty("record.identity", {
+      ...IDENTITY,
+      hasRun: false,
+      peers: [],
+    });
   });
 
   it("marks a cluster whose id comes from the flags", () => {
@@ -62,15 +72,17 @@ describe("an empty initial member", () => {
   });
 
   it("follows an agreement that names its directory, although the cluster runs", () => {
-    expect(initialMemberStep({ ...peerResponses(begunResponse("d"), undefined), notices: [LEADER] })).toHaveProperty(
-      "record.agreement",
-      AGREEMENT,
-    );
+    expect(
+      initialMemberStep({ ...peerResponses(begunResponse("d"), undefined), notices: [LEADER] }),
+    ).toHaveProperty("record.agreement", AGREEMENT);
   });
 
   it("begins with the initial backup, or not at all", () => {
     const directory = emptyDirectoryWith({ agreement: { ...AGREEMENT, hasInitialBackup: true } });
-    expect(decideNext({ hasInitialBackup: true }, directory)).toEqual({ kind: "finish", work: "initial-backup" });
+    expect(decideNext({ hasInitialBackup: true }, directory)).toEqual({
+      kind: "finish",
+      work: "initial-backup",
+    });
     expect(nextStepWithAdvice({}, directory)).toMatchObject({
       reason: { kind: "needs-initial-backup" },
       ...matchesText(/same --initial-backup/),
@@ -83,7 +95,9 @@ describe("an empty initial member", () => {
       initialMemberStep(heard, patient, { connectedMs, elapsedMs: 9000 });
     expect(after(1499, { initialMembers: undefined })).toEqual({ kind: "wait" });
     expect(after(1500, peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE))).toHaveProperty("kind", "write");
-    expect(after(0, { initialMembers: undefined, notices: [LEADER] })).toEqual(queryStep("initialMembers", { self: 1n }));
+    expect(after(0, { initialMembers: undefined, notices: [LEADER] })).toEqual(
+      queryStep("initialMembers", { self: 1n }),
+    );
     const network = { cluster: "c", brokerCluster: "c~9", ancestors: [], peers: [] };
     expect(nextStepWithAdvice(patient, EMPTY_DIRECTORY, {}, { network })).toMatchObject({
       reason: { kind: "cluster-has-run" },
@@ -104,7 +118,9 @@ describe("an empty initial member", () => {
       reason: { mayLeaveOut: false },
       remedy: { mayLeaveOut: false },
     });
-    expect(initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, undefined), notices: [LEADER] })).toMatchObject({
+    expect(
+      initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, undefined), notices: [LEADER] }),
+    ).toMatchObject({
       reason: { kind: "cluster-has-run" },
       ...matchesText(/it has run/),
     });
@@ -118,11 +134,13 @@ describe("an empty initial member", () => {
       reason: { kind: "cluster-has-run", hasLostData: false, copies: [{ name: "m3" }] },
       ...matchesText(/has none of its data. They are on m3$/),
     });
-    expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), {}, met)).toHaveProperty("kind", "write");
-    expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, undefined), { without: [3n] }, met)).toHaveProperty(
+    expect(initialMemberStep(peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), {}, met)).toHaveProperty(
       "kind",
       "write",
     );
+    expect(
+      initialMemberStep(peerResponses(EMPTY_RESPONSE, undefined), { without: [3n] }, met),
+    ).toHaveProperty("kind", "write");
   });
 });
 
@@ -161,12 +179,15 @@ describe("an empty initial member with a backup target", () => {
     [7000, "write"],
     [9000, "write"],
     [9001, "refuse"],
-  ])("gives up only the runHistory: with --ignore-backups-until %i the step is %s", (ignoreBackupsUntil, kind) => {
-    expect(initialMemberStep({ ...allEmpty, backups }, { ...flags, ignoreBackupsUntil })).toHaveProperty(
-      "kind",
-      kind,
-    );
-  });
+  ])(
+    "gives up only the runHistory: with --ignore-backups-until %i the step is %s",
+    (ignoreBackupsUntil, kind) => {
+      expect(initialMemberStep({ ...allEmpty, backups }, { ...flags, ignoreBackupsUntil })).toHaveProperty(
+        "kind",
+        kind,
+      );
+    },
+  );
 
   it("judges --initial-backup before any initial member agrees", () => {
     const restoring = { hasInitialBackup: true };
@@ -183,7 +204,10 @@ describe("an empty initial member with a backup target", () => {
 
   it("doesn't speak of an empty cluster if --initial-backup is in another store", () => {
     expect(
-      initialMemberStep({ ...allEmpty, backups, initialBackup: "allowed" }, { ...flags, hasInitialBackup: true }),
+      initialMemberStep(
+        { ...allEmpty, backups, initialBackup: "allowed" },
+        { ...flags, hasInitialBackup: true },
+      ),
     ).toMatchObject(matchesText(/^Cannot begin a cluster with --initial-backup.*names another store/));
   });
 

@@ -12,7 +12,8 @@ export function bootstrap(input: StartInput): Step {
   const { flags, directory, responses, randomIds } = input;
   const { record } = directory;
   const { directoryId, agreement } = record;
-  const self = flags.explicitIds?.memberId ?? flags.initialMembers.find(({ name }) => name === flags.name)!.id;
+  const self =
+    flags.explicitIds?.memberId ?? flags.initialMembers.find(({ name }) => name === flags.name)!.id;
   if (directoryId === undefined) return write({ ...record, directoryId: randomIds.directoryId });
   if (agreement !== undefined) return beginAsAgreed(input, self, agreement);
   const listenStep = awaitIncomingConnections(input);
@@ -33,7 +34,8 @@ export function bootstrap(input: StartInput): Step {
     ({ id, response }) => response?.kind === "empty" && notices.some(({ sender }) => sender === id),
   );
   const earlierRun = findEarlierRun(input, self, decision, responses.initialMembers, responses.notices);
-  if (earlierRun !== undefined) return joinAsLateInitialMember(input, self, { ...earlierRun, isResponseHidden });
+  if (earlierRun !== undefined)
+    return joinAsLateInitialMember(input, self, { ...earlierRun, isResponseHidden });
   if (missing.length > 0)
     return wait({ kind: "founders-missing", names: missing, mayLeaveOut: flags.explicitIds === undefined });
   // The backup target is checked last. A missing initial member may have been restored from those backups, and then needs this member.
@@ -43,7 +45,9 @@ export function bootstrap(input: StartInput): Step {
   const names = responses.initialMembers.flatMap(({ name, response }) =>
     response?.kind === "empty" && response.awaitsTarget === true ? name : [],
   );
-  return names.length > 0 ? wait({ kind: "targets-unchecked", names }) : storeAgreement(input, decision.agreement);
+  return names.length > 0
+    ? wait({ kind: "targets-unchecked", names })
+    : storeAgreement(input, decision.agreement);
 }
 
 /** Waits for incoming connections before this member reports that it is empty. Members that joined later may have the data that all initial members have lost. The flags don't name them, so only their connection attempts reveal them. A broker dials once a second, and initial members that start together would agree sooner than that. */
@@ -83,7 +87,11 @@ function storeAgreement({ flags, directory: { record } }: StartInput, agreement:
   return write({ ...record, agreement, lineage: { clusterId: agreement.clusterId, mark, ancestors: [] } });
 }
 
-function beginAsAgreed(input: StartInput, memberId: bigint, { clusterId, hasInitialBackup }: BootstrapAgreement): Step {
+function beginAsAgreed(
+  input: StartInput,
+  memberId: bigint,
+  { clusterId, hasInitialBackup }: BootstrapAgreement,
+): Step {
   if (hasInitialBackup !== true) return startFirstRun(input, { memberId, clusterId, origin: "founder" });
   // The backup is restored only into a directory that the agreement names. So an initial member that loses its disk later heals, and never restores again.
   return input.flags.hasInitialBackup === true

@@ -17,11 +17,17 @@ describe("a member with data at a new address", () => {
   });
 
   it("connects anew if a peer answers while it waits for a healing", () => {
-    const network = { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], blockedUrls: ["http://m2"] };
+    const network = {
+      cluster: "c",
+      brokerCluster: "c",
+      ancestors: [],
+      peers: [],
+      blockedUrls: ["http://m2"],
+    };
     const directory = { record: moved, corruption: CORRUPTION };
     expect(decideNext({ autoHeal: true }, directory, {}, { network }).kind).toBe("wait");
-    expect(decideNext({ autoHeal: true }, directory, { serverInfos: [at("http://m2")] }, { network }).kind).toBe(
-      "connect",
-    );
+    expect(
+      decideNext({ autoHeal: true }, directory, { serverInfos: [at("http://m2")] }, { network }).kind,
+    ).toBe("connect");
   });
 });

@@ -36,7 +36,10 @@ export function connectForTakeover({ network }: StartInput, { cluster, peers }: 
 }
 
 /** Reconfigures the embedded broker of a new member with what the member has learned from its peers: ancestors, and addresses to avoid. */
-export function updateOwnBroker({ flags, directory, network }: StartInput, { ancestors }: Lineage): Step | undefined {
+export function updateOwnBroker(
+  { flags, directory, network }: StartInput,
+  { ancestors }: Lineage,
+): Step | undefined {
   if (!flags.hasOwnBroker || network === undefined) return undefined;
   // A member that found its cluster through an incoming connection didn't know the ancestors then. Its broker must announce them to returning members.
   if (network.ancestors.length === 0 && ancestors.length > 0)
@@ -49,13 +52,24 @@ export function updateOwnBroker({ flags, directory, network }: StartInput, { anc
   return { kind: "connect", network: { ...network, blockedUrls: [...blockedUrls, ...originals] } };
 }
 
-function networkForMember({ flags, directory: { record }, responses }: StartInput, identity: Identity): BrokerNetwork {
+function networkForMember(
+  { flags, directory: { record }, responses }: StartInput,
+  identity: Identity,
+): BrokerNetwork {
   const { cluster, clusterId } = identity;
   const { addresses } = record;
   const brokerCluster = flags.brokerClusterName(cluster, clusterId);
   const peers = [...identity.peers, ...(addresses.formerPeers ?? [])];
   const network = { cluster, brokerCluster, ancestors: lineageOf(record, clusterId).ancestors, peers };
   if (!mayBeClone(addresses)) return network;
-  const allowedUrls = safeUrlsToDial(identity.peers, successfulProbes(responses.serverInfos), addresses, brokerCluster);
-  return { ...network, blockedUrls: [...peers, ...vacatedUrls(addresses)].filter((url) => !allowedUrls.includes(url)) };
+  const allowedUrls = safeUrlsToDial(
+    identity.peers,
+    successfulProbes(responses.serverInfos),
+    addresses,
+    brokerCluster,
+  );
+  return {
+    ...network,
+    blockedUrls: [...peers, ...vacatedUrls(addresses)].filter((url) => !allowedUrls.includes(url)),
+  };
 }

@@ -24,7 +24,11 @@ const PEERS = ["http://m2", "http://m3"];
 const FORCED = { cluster: "c", brokerCluster: "c~7" };
 const RECOVERED = { cluster: "c", brokerCluster: "c~9", ancestors: [{ clusterId: 8n }] };
 const OTHER = { cluster: "d", brokerCluster: "d" };
-const silent = (name: string, isFinal = false) => ({ url: `http://${name}`, problem: "down", isPermanent: isFinal });
+const silent = (name: string, isFinal = false) => ({
+  url: `http://${name}`,
+  problem: "down",
+  isPermanent: isFinal,
+});
 const on = (brokers: Partial<BrokerNetwork> = {}): Partial<StartInput> => ({
   network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], ...brokers },
 });
@@ -41,7 +45,10 @@ function find(
   more: Partial<StartInput> = {},
 ) {
   return findCluster(
-    createStartInput({ seedPeerUrls: PEERS, ...flags }, emptyDirectoryWith(record), heard, { ...OFFLINE, ...more }),
+    createStartInput({ seedPeerUrls: PEERS, ...flags }, emptyDirectoryWith(record), heard, {
+      ...OFFLINE,
+      ...more,
+    }),
   );
 }
 
@@ -49,7 +56,9 @@ describe("an empty initial member", () => {
   const own = { kind: "connect", network: on().network };
 
   it("listens to the other initial members and for callers, and then connects under its own name", () => {
-    expect(find({}, { serverInfos: undefined })).toEqual(queryStep("serverInfos", { urls: PEERS, purpose: "check" }));
+    expect(find({}, { serverInfos: undefined })).toEqual(
+      queryStep("serverInfos", { urls: PEERS, purpose: "check" }),
+    );
     expect(find({}, { callers: undefined })).toEqual(queryStep("callers"));
     expect(find({})).toEqual(own);
     expect(find({}, {}, {}, on())).toBeUndefined();
@@ -118,7 +127,9 @@ describe("a member that a person has added", () => {
   });
 
   it("follows the members to newer or older brokers, but no caller", () => {
-    expect(find(added, { serverInfos: [serverInfo("m2", RECOVERED)] }, {}, on())).toMatchObject(connects("c~9"));
+    expect(find(added, { serverInfos: [serverInfo("m2", RECOVERED)] }, {}, on())).toMatchObject(
+      connects("c~9"),
+    );
     expect(find(added, { serverInfos: [serverInfo("m2")] }, {}, on(FORCED))).toMatchObject(connects("c"));
     expect(find(added, { callers: [FORCED] }, {}, on())).toBeUndefined();
   });
@@ -128,7 +139,9 @@ describe("a member with --join", () => {
   const join = { mustJoin: true, joinWaitMs: 5000 };
 
   it("joins the newest cluster that greets, whatever its name", () => {
-    expect(find(join, { serverInfos: undefined })).toEqual(queryStep("serverInfos", { urls: PEERS, purpose: "join" }));
+    expect(find(join, { serverInfos: undefined })).toEqual(
+      queryStep("serverInfos", { urls: PEERS, purpose: "join" }),
+    );
     const serverInfos = [serverInfo("m2", OTHER), serverInfo("m3", RECOVERED)];
     expect(find(join, { serverInfos })).toMatchObject(connects("c~9", { ancestors: RECOVERED.ancestors }));
     expect(find({ ...join, explicitCluster: "d" }, { serverInfos })).toMatchObject(connects("d"));
@@ -188,7 +201,9 @@ describe("a member with --join", () => {
 
   it("does not join as a raft-node under the name of a member that runs", () => {
     expect(
-      nextStepWithAdvice({ ...NODE_WITHOUT_IDS, mustJoin: true, name: LEADER.name }, EMPTY_DIRECTORY, { notices: [LEADER] }),
+      nextStepWithAdvice({ ...NODE_WITHOUT_IDS, mustJoin: true, name: LEADER.name }, EMPTY_DIRECTORY, {
+        notices: [LEADER],
+      }),
     ).toMatchObject({ reason: { kind: "name-in-use" }, ...matchesText(/another --name/) });
   });
 });

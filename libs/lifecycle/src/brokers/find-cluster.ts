@@ -21,7 +21,8 @@ export function findCluster(input: StartInput): Step | undefined {
   if (!flags.hasOwnBroker) {
     const mustFindCluster = flags.mustJoin && !hasRequestedId(membership);
     return (
-      connectTo(bootstrapNetwork(input), network) ?? (mustFindCluster ? awaitAtSharedBrokers(input) : undefined)
+      connectTo(bootstrapNetwork(input), network) ??
+      (mustFindCluster ? awaitAtSharedBrokers(input) : undefined)
     );
   }
   if (agreement !== undefined) return connectTo(bootstrapNetwork(input), network);
@@ -55,7 +56,8 @@ function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefine
   const urls = [...(rejoinUrls ?? []), ...flags.seedPeerUrls];
   const isRejoining = rejoinUrls !== undefined;
   const isInitialMember = flags.whenEmpty === "found" && !flags.mustJoin && !isRejoining;
-  if (network === undefined && (flags.mustJoin || isRejoining)) return findClusterToJoin(input, urls, isRejoining);
+  if (network === undefined && (flags.mustJoin || isRejoining))
+    return findClusterToJoin(input, urls, isRejoining);
   if (network === undefined && !isInitialMember && urls.length > 0) return findViaInitialCluster(input, urls);
 
   if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls, purpose: "check" });
@@ -124,9 +126,15 @@ function findViaInitialCluster({ flags, responses }: StartInput, urls: readonly 
 }
 
 /** Sends a member that waits to join a recovered cluster back to the predecessor. That happens if the predecessor has outlived the recovered cluster, and no member of the recovered cluster runs any more. */
-function leaveCancelledRecovery(input: StartInput, current: BrokerNetwork, urls: readonly string[]): Step | undefined {
+function leaveCancelledRecovery(
+  input: StartInput,
+  current: BrokerNetwork,
+  urls: readonly string[],
+): Step | undefined {
   const { flags, directory, responses } = input;
-  const servers = successfulProbes(responses.serverInfos).filter(({ cluster }) => cluster === current.cluster);
+  const servers = successfulProbes(responses.serverInfos).filter(
+    ({ cluster }) => cluster === current.cluster,
+  );
   if (isCancelled(current, input))
     return servers[0] && connectTo(toNetwork(newestFirst(servers)[0]!, urls), current);
   const report = responses.sideReports?.find(
@@ -148,9 +156,14 @@ function leaveCancelledRecovery(input: StartInput, current: BrokerNetwork, urls:
 function withoutCancelledBrokers(input: StartInput): StartInput {
   const { responses } = input;
   if (cancelledRecovery(input) === undefined) return input;
-  const serverInfos = responses.serverInfos?.filter((probe) => "problem" in probe || !isCancelled(probe, input));
+  const serverInfos = responses.serverInfos?.filter(
+    (probe) => "problem" in probe || !isCancelled(probe, input),
+  );
   const callers = responses.callers?.filter((caller) => !isCancelled(caller, input));
-  return { ...input, responses: { ...responses, ...(serverInfos && { serverInfos }), ...(callers && { callers }) } };
+  return {
+    ...input,
+    responses: { ...responses, ...(serverInfos && { serverInfos }), ...(callers && { callers }) },
+  };
 }
 
 function isCancelled(brokers: BrokerIdentity, input: StartInput): boolean {
@@ -163,7 +176,10 @@ function cancelledRecovery({ directory: { record } }: StartInput): RecoveryId | 
   return record.cancellation.state === "cancelled" ? record.cancellation.recovery : undefined;
 }
 
-function toUrlProblem(probe: PeerServerInfo | ServerInfoFailure): { url: string; problem: string | undefined } {
+function toUrlProblem(probe: PeerServerInfo | ServerInfoFailure): {
+  url: string;
+  problem: string | undefined;
+} {
   return { url: probe.url, problem: "problem" in probe ? probe.problem : undefined };
 }
 
@@ -179,7 +195,10 @@ function newestFirst<T extends BrokerIdentity>(names: readonly T[]): T[] {
   return names.toSorted((one, other) => generationOf(other) - generationOf(one));
 }
 
-function toNetwork({ cluster, brokerCluster, ancestors = [] }: BrokerIdentity, peers: readonly string[]): BrokerNetwork {
+function toNetwork(
+  { cluster, brokerCluster, ancestors = [] }: BrokerIdentity,
+  peers: readonly string[],
+): BrokerNetwork {
   return { cluster, brokerCluster, ancestors, peers };
 }
 

@@ -33,7 +33,15 @@ function judged({ etcd, own, ...scene }: Scene): string {
       marksRestores: true,
     },
     ...{ initialClusterState: "new", forceNewCluster: false, ...scene },
-    etcd: { log: undefined, end: undefined, hasRestoreMarker: false, lastRanAt: 0, writtenAt: 0, placedAt: 0, ...etcd },
+    etcd: {
+      log: undefined,
+      end: undefined,
+      hasRestoreMarker: false,
+      lastRanAt: 0,
+      writtenAt: 0,
+      placedAt: 0,
+      ...etcd,
+    },
     takeoverDir: own && {
       ...{
         hasMarker: true,
@@ -43,7 +51,14 @@ function judged({ etcd, own, ...scene }: Scene): string {
         logEndAtTakeover: TAKEN,
         takenOverAt: TOOK_OVER_AT,
       },
-      ...{ hasPromised: true, isLogChosen: true, markedLogEnds: [], lastRanAt: RAN_AT, hasOriginalTimes: true, ...own },
+      ...{
+        hasPromised: true,
+        isLogChosen: true,
+        markedLogEnds: [],
+        lastRanAt: RAN_AT,
+        hasOriginalTimes: true,
+        ...own,
+      },
     },
   };
   const verdict = detectMemberDirChange(facts, facts);
@@ -221,7 +236,11 @@ describe("a directory that was taken over", () => {
     ],
     ["without a mark notices a newer database", { ...old, etcd: newer }, MIXED],
     ["without a mark ignores one that it has run beside", { ...old, etcd: { writtenAt: RAN_AT } }, UNCHANGED],
-    ["without a mark ignores new times", { ...old, etcd: newer, own: { hasOriginalTimes: false } }, UNCHANGED],
+    [
+      "without a mark ignores new times",
+      { ...old, etcd: newer, own: { hasOriginalTimes: false } },
+      UNCHANGED,
+    ],
     [
       "without a mark ignores times within a second",
       { ...old, etcd: newer, own: { takenOverAt: RAN_AT - 998 } },
@@ -260,8 +279,15 @@ it("judges a directory of this build alike, whatever the clocks were when its fi
     const pick = <const T>(...values: T[]): T => randomPick(prng, values);
     const time = () => pick(0, TOOK_OVER_AT, RAN_AT, RAN_AT + 7_200_000);
     const contents = pick("nothing", "etcd", "quorate", "other");
-    const etcd = { log: logTo(pick(RESTORED, TAKEN, LATER), pick(1n, 2n)), hasRestoreMarker: pick(true, false) };
-    const own = { hasMarker: pick(true, false), hasData: pick(true, false), logEndAtTakeover: pick(RESTORED, TAKEN) };
+    const etcd = {
+      log: logTo(pick(RESTORED, TAKEN, LATER), pick(1n, 2n)),
+      hasRestoreMarker: pick(true, false),
+    };
+    const own = {
+      hasMarker: pick(true, false),
+      hasData: pick(true, false),
+      logEndAtTakeover: pick(RESTORED, TAKEN),
+    };
     const isTakenOver = pick(true, false);
     const kindAtDrawnTimes = () =>
       judged({

@@ -57,29 +57,41 @@ function classifyNative(state: DataDirectoryState, { forceNewCluster }: Director
   if (contents === "etcd") return REPLACED;
   // An etcd that was started here by mistake has no snapshot in the first term.
   const isRestored = state.etcd.log?.snapshots.some(({ term }) => term === RESTORED_TERM) === true;
-  const isNewRestore = (): boolean => state.marksRestores || state.etcd.placedAt > (state.lastRanAt ?? Infinity);
+  const isNewRestore = (): boolean =>
+    state.marksRestores || state.etcd.placedAt > (state.lastRanAt ?? Infinity);
   if (isRestored && !state.etcd.hasRestoreMarker && isNewRestore()) return MIXED;
   const dataIds = state.anchorIds ?? storedIdentity;
   // --force-new-cluster changes the cluster's id in the data first.
   const hasSameIds =
-    dataIds.memberId === storedIdentity.memberId && (forceNewCluster || dataIds.clusterId === storedIdentity.clusterId);
+    dataIds.memberId === storedIdentity.memberId &&
+    (forceNewCluster || dataIds.clusterId === storedIdentity.clusterId);
   return hasSameIds ? UNCHANGED : REPLACED;
 }
 
 /** Classifies a data directory that was taken over from etcd. The data are in Quorate's own subdirectory, and are valid as long as `member` has their marker. */
-function classifyTakenOver(state: DataDirectoryState, takeover: TakeoverDirectory, flags: DirectoryFlags): DirectoryVerdict {
+function classifyTakenOver(
+  state: DataDirectoryState,
+  takeover: TakeoverDirectory,
+  flags: DirectoryFlags,
+): DirectoryVerdict {
   const { contents } = state;
   if (contents === "nothing" || contents === "other") return classifyWithoutData(state, takeover, flags);
   if (takeover.expectsMarker && !takeover.hasMarker) return REPLACED;
-  if (contents === "quorate") return takeover.hasMarker ? MIXED : classifyUnmarkedReplacement(state, takeover);
+  if (contents === "quorate")
+    return takeover.hasMarker ? MIXED : classifyUnmarkedReplacement(state, takeover);
   return classifyEtcdFiles(state, takeover);
 }
 
-function classifyWithoutData(state: DataDirectoryState, takeover: TakeoverDirectory, flags: DirectoryFlags): DirectoryVerdict {
+function classifyWithoutData(
+  state: DataDirectoryState,
+  takeover: TakeoverDirectory,
+  flags: DirectoryFlags,
+): DirectoryVerdict {
   const { contents } = state;
   const { hasMarker, expectsMarker } = takeover;
   if (state.isNested) return refused({ kind: "nested" });
-  if (contents === "other" && expectsMarker && !hasMarker) return refused({ kind: "replaced-by-other-files" });
+  if (contents === "other" && expectsMarker && !hasMarker)
+    return refused({ kind: "replaced-by-other-files" });
   if (!takeover.hasData) {
     // A new cluster without keys would look as if the takeover had worked.
     const looksDone = takeover.isLogChosen && flags.initialClusterState === "new";
@@ -98,7 +110,10 @@ function classifyEtcdFiles(state: DataDirectoryState, takeover: TakeoverDirector
   const isRestored = log.last.term === RESTORED_TERM;
   const isSameMember = log.memberId === (takeover.memberId ?? log.memberId);
   if (isSameMember && !isRestored && comparison > 0) return classifyAfterEtcdRan(state, takeover);
-  if (!isSameMember || (comparison !== 0 && compareLogEnds(etcd.end ?? logEndAtTakeover, logEndAtTakeover) !== 0))
+  if (
+    !isSameMember ||
+    (comparison !== 0 && compareLogEnds(etcd.end ?? logEndAtTakeover, logEndAtTakeover) !== 0)
+  )
     return hasMarker ? REPLACED : classifyUnmarkedReplacement(state, takeover);
   // The log ends where it did at the takeover. It may still be a new restore, because the logs of all restores of one cluster end at the
   // same entry.
@@ -112,14 +127,18 @@ function classifyEtcdFiles(state: DataDirectoryState, takeover: TakeoverDirector
 
 /** Classifies a data directory in which etcd has run again since the takeover began. */
 function classifyAfterEtcdRan({ etcd }: DataDirectoryState, takeover: TakeoverDirectory): DirectoryVerdict {
-  if (takeover.hasData) return refused({ kind: "diverged", etcdRanAt: etcd.lastRanAt, quorateRanAt: takeover.lastRanAt });
+  if (takeover.hasData)
+    return refused({ kind: "diverged", etcdRanAt: etcd.lastRanAt, quorateRanAt: takeover.lastRanAt });
   // A member that has promised nothing in the takeover's ballot may begin again, because no other member relies on it.
   return takeover.hasPromised
     ? refused({ kind: "etcd-ran-during-takeover" })
     : { kind: "outdated", change: "etcd-ran-again" };
 }
 
-function classifyUnmarkedReplacement(state: DataDirectoryState, takeover: TakeoverDirectory): DirectoryVerdict {
+function classifyUnmarkedReplacement(
+  state: DataDirectoryState,
+  takeover: TakeoverDirectory,
+): DirectoryVerdict {
   return hasIgnoredReplacement(state, takeover) ? { kind: "ignored" } : REPLACED;
 }
 

@@ -3,7 +3,14 @@ import type { MemberRole } from "@quorate/quorum";
 import type { Voter } from "../record";
 import type { AdmissionRequest, AdmissionVerdict } from "./admission";
 import type { Corruption } from "./disk-state";
-import type { QueriedInitialMember, BrokerName, PeerServerInfo, ServerInfoFailure, PeerLeaderNotice, SideReport } from "./messages";
+import type {
+  QueriedInitialMember,
+  BrokerName,
+  PeerServerInfo,
+  ServerInfoFailure,
+  PeerLeaderNotice,
+  SideReport,
+} from "./messages";
 
 /** A query that a decision makes of its host. Each costs time, so it is made only when a decision needs the response. `about` names the field of {@link QueryResponses} that takes the response. */
 export type HostQuery =
@@ -19,7 +26,11 @@ export type HostQuery =
   | { readonly about: "reports"; readonly requiredIds?: readonly bigint[] }
   | { readonly about: "initialMembers"; readonly self: bigint }
   /** Asks the leader for admission. A dry run changes nothing, and is granted if the member would be admitted now. */
-  | { readonly about: "admission" | "dryRun"; readonly leader: PeerLeaderNotice; readonly request: AdmissionRequest }
+  | {
+      readonly about: "admission" | "dryRun";
+      readonly leader: PeerLeaderNotice;
+      readonly request: AdmissionRequest;
+    }
   | {
       readonly about: "runHistory";
       readonly self: bigint;

@@ -101,8 +101,12 @@ describe("a member that asks for admission", () => {
       data: "create",
       warnings: [],
     });
-    expect(decideNext({}, emptyDirectoryWith({ ...record, membership: JOINING }), told("granted"))).toEqual(stored);
-    expect(nextStepWithAdvice({ forceNewCluster: true }, emptyDirectoryWith(record), told("granted"))).toMatchObject({
+    expect(decideNext({}, emptyDirectoryWith({ ...record, membership: JOINING }), told("granted"))).toEqual(
+      stored,
+    );
+    expect(
+      nextStepWithAdvice({ forceNewCluster: true }, emptyDirectoryWith(record), told("granted")),
+    ).toMatchObject({
       ...{
         identity: { forced: { clusterId: 8n } },
         warnings: [{ kind: "force-ignored", because: "joining" }],
@@ -112,8 +116,12 @@ describe("a member that asks for admission", () => {
   });
 
   it("gives up a granted id with its directory, because it may have voted under it", () => {
-    expect(decideNext({}, emptyDirectoryWith({ membership: ADMITTED, directoryId: undefined }))).toMatchObject(STORES_NEW_ID);
-    expect(decideNext({}, emptyDirectoryWith({ membership: JOINING, directoryId: undefined })).kind).toBe("wait");
+    expect(
+      decideNext({}, emptyDirectoryWith({ membership: ADMITTED, directoryId: undefined })),
+    ).toMatchObject(STORES_NEW_ID);
+    expect(decideNext({}, emptyDirectoryWith({ membership: JOINING, directoryId: undefined })).kind).toBe(
+      "wait",
+    );
   });
 
   it("quarantines the log of a start under another id", () => {
@@ -142,9 +150,11 @@ describe("a member that asks for admission", () => {
     ],
     ["no vote as a spare", "spare", { addresses: { rejoin: [] } }, {}, "spare"],
   ])("asks for %s", (_, requestedRole, record, more, role) => {
-    expect(chooseRequestedRole(createStartInput({ requestedRole }, emptyDirectoryWith(record), { notices: undefined }, more))).toBe(
-      role,
-    );
+    expect(
+      chooseRequestedRole(
+        createStartInput({ requestedRole }, emptyDirectoryWith(record), { notices: undefined }, more),
+      ),
+    ).toBe(role);
   });
 
   it("returns as a standby if it is a raft-node that has quarantined its data after a failover", () => {

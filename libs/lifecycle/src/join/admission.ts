@@ -18,7 +18,9 @@ export function needsNewId(input: StartInput): boolean {
 
 /** Like {@link needsNewId}, but judged only by what is on the disk. */
 export function hasAbandonedFormerId({ directory: { hasQuarantined, record } }: StartInput): boolean {
-  return hasQuarantined === true || hasRequestedId(record.membership) || record.addresses.rejoin !== undefined;
+  return (
+    hasQuarantined === true || hasRequestedId(record.membership) || record.addresses.rejoin !== undefined
+  );
 }
 
 /**
@@ -34,7 +36,11 @@ export function joinUnderNewId(input: StartInput, clusterId = input.flags.explic
     return directory.contents === "unused-log"
       ? { kind: "quarantine", part: "data", warning: { kind: "unused-log-quarantined" } }
       : write({ ...record, membership: { state: "joining", memberId: randomIds.memberId } });
-  const outcome = requestAdmission(input, "admission", { id, requestedRole: chooseRequestedRole(input), clusterId });
+  const outcome = requestAdmission(input, "admission", {
+    id,
+    requestedRole: chooseRequestedRole(input),
+    clusterId,
+  });
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused")
     return {

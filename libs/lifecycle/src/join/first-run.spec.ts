@@ -84,7 +84,10 @@ describe("a member before its first run", () => {
     const notices = [LEADER, follower(5, { vacated: [{ memberId: 3n, url: "http://a" }] })];
     const { record } = step({ notices }) as { record: MemberRecord };
     const after = (givenPeers: string[], network: StartInput["network"]) =>
-      startFirstRun(createStartInput({ seedPeerUrls: givenPeers }, emptyDirectoryWith(record), { notices }, { network }), ids);
+      startFirstRun(
+        createStartInput({ seedPeerUrls: givenPeers }, emptyDirectoryWith(record), { notices }, { network }),
+        ids,
+      );
     const avoiding = { ...NETWORK, blockedUrls: ["http://a"] };
     expect(after(["http://a", "http://b"], NETWORK)).toEqual({ kind: "connect", network: avoiding });
     expect(after(["http://a", "http://b"], avoiding).kind).toBe("run");

@@ -72,10 +72,15 @@ function storeIdentity(input: StartInput, ids: Ids, isAdmitted: boolean): Step {
 }
 
 /** Returns the leader notices from which this member may take the lineage of the cluster that gave it its id. */
-function trustedNotices(notices: readonly PeerLeaderNotice[], clusterId: bigint, isAdmitted: boolean): PeerLeaderNotice[] {
+function trustedNotices(
+  notices: readonly PeerLeaderNotice[],
+  clusterId: bigint,
+  isAdmitted: boolean,
+): PeerLeaderNotice[] {
   const hasThisId = ({ lineage }: PeerLeaderNotice): boolean => lineage?.clusterId === clusterId;
   const leaderLookup = findLeader(notices, { clusterId });
-  if (leaderLookup.kind !== "leader" || leaderLookup.notice.lineage === undefined) return notices.filter(hasThisId);
+  if (leaderLookup.kind !== "leader" || leaderLookup.notice.lineage === undefined)
+    return notices.filter(hasThisId);
   const { notice: leader } = leaderLookup;
   if (isAdmitted) return [leader];
   // The id comes from a member list. Another cluster's leader may have confirmed that list and be unresponsive by now, while its followers still name it.

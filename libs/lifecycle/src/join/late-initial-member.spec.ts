@@ -1,4 +1,9 @@
-import { peerResponses, begunResponse, EMPTY_RESPONSE, initialMemberStep } from "../../testing/empty-initial-member";
+import {
+  peerResponses,
+  begunResponse,
+  EMPTY_RESPONSE,
+  initialMemberStep,
+} from "../../testing/empty-initial-member";
 import {
   nextStepWithAdvice,
   queryStep,
@@ -22,27 +27,42 @@ describe("an empty initial member", () => {
   it("says where the data are while the cluster doesn't serve", () => {
     const copy = { revision: 5, lastIndex: 9 };
     expect(
-      initialMemberStep({ ...peerResponses(begunResponse("lost", copy), begunResponse()), notices: [FOLLOWER] }),
+      initialMemberStep({
+        ...peerResponses(begunResponse("lost", copy), begunResponse()),
+        notices: [FOLLOWER],
+      }),
     ).toMatchObject({
       ...{ kind: "wait", remedy: { kind: "restore-majority" }, isExpected: true },
       reason: { kind: "cluster-has-run", hasLostData: true, copies: [{ name: "m2", copy }, { name: "m3" }] },
       ...matchesText(/has lost its data. They are on m2 \(revision 5, raft index 9\), m3$/),
     });
-    expect(initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: [FOLLOWER] })).toMatchObject({
+    expect(
+      initialMemberStep({ ...peerResponses(EMPTY_RESPONSE, EMPTY_RESPONSE), notices: [FOLLOWER] }),
+    ).toMatchObject({
       reason: { kind: "cluster-has-run", hasLostData: false, copies: [] },
       ...matchesText(/none of its data$/),
     });
   });
 
   it("takes no listed id while an empty initial member responds in place of a running one", () => {
-    const heard = { ...peerResponses(EMPTY_RESPONSE, begunResponse()), members: memberListWith(listedMember(1n, "m1", false)) };
+    const heard = {
+      ...peerResponses(EMPTY_RESPONSE, begunResponse()),
+      members: memberListWith(listedMember(1n, "m1", false)),
+    };
     expect(initialMemberStep({ ...heard, notices: [LEADER] })).toMatchObject({ kind: "wait" });
-    expect(initialMemberStep({ ...heard, notices: [{ ...LEADER, sender: 3n, leader: 3n }] })).toMatchObject(joinStep(1n));
+    expect(initialMemberStep({ ...heard, notices: [{ ...LEADER, sender: 3n, leader: 3n }] })).toMatchObject(
+      joinStep(1n),
+    );
   });
 
   it.each<[string, string | undefined, object[], object]>([
     ["joins if it has never run", undefined, [listedMember(1n, "old", false)], joinStep(1n)],
-    ["joins under the id with which it was added again", "lost", [listedMember(5n, "m1", false)], joinStep(5n)],
+    [
+      "joins under the id with which it was added again",
+      "lost",
+      [listedMember(5n, "m1", false)],
+      joinStep(5n),
+    ],
     [
       "ends if it has run",
       undefined,
@@ -62,7 +82,10 @@ describe("an empty initial member", () => {
       { reason: { kind: "not-listed" }, remedy: { kind: "add-member" }, ...matchesText(/does not know it/) },
     ],
   ])("beside a cluster that serves %s", (_, directory, members, expected) => {
-    const heard = { ...peerResponses(begunResponse(directory), undefined), members: memberListWith(...members) };
+    const heard = {
+      ...peerResponses(begunResponse(directory), undefined),
+      members: memberListWith(...members),
+    };
     expect(initialMemberStep(heard)).toMatchObject(expected);
   });
 
@@ -77,7 +100,10 @@ describe("an empty initial member", () => {
     expect(initialMemberStep({ ...heard, members: undefined })).toEqual(queryStep("members"));
     expect(initialMemberStep({ ...heard, reports: undefined })).toEqual(queryStep("reports"));
     expect(
-      initialMemberStep({ ...heard, reports: [{ ...memberListWith(member), memberId: 2n, appliedIndex: 3 }] }),
+      initialMemberStep({
+        ...heard,
+        reports: [{ ...memberListWith(member), memberId: 2n, appliedIndex: 3 }],
+      }),
     ).toMatchObject(expected);
   });
 
@@ -105,7 +131,12 @@ describe("an empty initial member that a recovered cluster has called", () => {
       network: { ...brokers, ancestors: [], peers: [] },
       seenMembers: [],
       responses: {
-        ...{ serverInfos: [], callers: [brokers], notices: [], initialMembers: [initialMembers[0], initialMembers[2]] },
+        ...{
+          serverInfos: [],
+          callers: [brokers],
+          notices: [],
+          initialMembers: [initialMembers[0], initialMembers[2]],
+        },
         members: { clusterId: 9n, members: [{ id: 7n, peerUrls: ["http://m1"], clientUrls: [] }] },
       },
     };
@@ -116,14 +147,21 @@ describe("an empty initial member that a recovered cluster has called", () => {
 describe("a raft-node without data and ids", () => {
   it("waits for the response of an initial member that runs", () => {
     const initialMembers = [{ id: LEADER.sender, name: LEADER.name, response: undefined }];
-    expect(decideNext(NODE_WITHOUT_IDS, EMPTY_DIRECTORY, { notices: [LEADER], initialMembers, reports: undefined })).toMatchObject({
+    expect(
+      decideNext(NODE_WITHOUT_IDS, EMPTY_DIRECTORY, {
+        notices: [LEADER],
+        initialMembers,
+        reports: undefined,
+      }),
+    ).toMatchObject({
       kind: "wait",
     });
   });
 
   it("takes its id as a late initial member only if it has never run", () => {
     const reports = [{ clusterId: 8n, members: [{ id: 1n, peerUrls: [] }] }];
-    const after = (runHistory: string) => nextStepWithAdvice(NODE_WITHOUT_IDS, EMPTY_DIRECTORY, { notices: [LEADER], reports, runHistory });
+    const after = (runHistory: string) =>
+      nextStepWithAdvice(NODE_WITHOUT_IDS, EMPTY_DIRECTORY, { notices: [LEADER], reports, runHistory });
     expect(after("unknown")).toMatchObject({ kind: "wait" });
     expect(after("never-ran")).toMatchObject({ record: { identity: { memberId: 1n, origin: "joined" } } });
     for (const runHistory of ["has-run", "has-founded"])

@@ -22,11 +22,16 @@ export function joinAsLateInitialMember(input: StartInput, memberId: bigint, ear
   return step ?? wait({ kind: "cluster-has-run", hasLostData, copies });
 }
 
-function joinAsMember(input: StartInput, memberId: bigint, { hasLostData, isResponseHidden }: EarlierRun): Step | undefined {
+function joinAsMember(
+  input: StartInput,
+  memberId: bigint,
+  { hasLostData, isResponseHidden }: EarlierRun,
+): Step | undefined {
   // An initial member that has lost its data never votes, even if the majority needs it.
   const list = queryMemberList(
     input,
-    (member) => !hasEverStarted(member) && (member.id === memberId ? !hasLostData : hasOwnUrls(input, member)),
+    (member) =>
+      !hasEverStarted(member) && (member.id === memberId ? !hasLostData : hasOwnUrls(input, member)),
   );
   if (list === undefined || "kind" in list) return list;
   const initialMember = list.members.find(({ id }) => id === memberId);

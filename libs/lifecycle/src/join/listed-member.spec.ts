@@ -75,7 +75,9 @@ describe("an empty member that a person has added", () => {
       remedy: { kind: "restore-majority" },
     });
     const members = memberListWith({ ...listedMember(4n, "", false), peerUrls: ["c", "a", "b"] });
-    expect(decideNext({ ...added, peerUrls: ["b", "c", "a"] }, EMPTY_DIRECTORY, { members })).toMatchObject(joinStep(4n));
+    expect(decideNext({ ...added, peerUrls: ["b", "c", "a"] }, EMPTY_DIRECTORY, { members })).toMatchObject(
+      joinStep(4n),
+    );
   });
 
   it.each([
@@ -86,7 +88,9 @@ describe("an empty member that a person has added", () => {
       clusterId: 8n,
       members: [{ id: 4n, peerUrls: FLAGS.peerUrls, clientUrls, role: "voter" }],
     };
-    expect(decideNext({ whenEmpty: "added" }, EMPTY_DIRECTORY, { members, notices: [LEADER] }).kind).toBe(kind);
+    expect(decideNext({ whenEmpty: "added" }, EMPTY_DIRECTORY, { members, notices: [LEADER] }).kind).toBe(
+      kind,
+    );
   });
 
   it("is admitted without being listed only with --auto-heal, or by a recovered cluster", () => {
@@ -96,11 +100,15 @@ describe("an empty member that a person has added", () => {
       reason: { kind: "not-listed" },
       ...matchesText(/no member has the peer URL http:..m1/),
     });
-    expect(decideNext({ ...added, autoHeal: true }, EMPTY_DIRECTORY, { members })).toMatchObject(STORES_NEW_ID);
+    expect(decideNext({ ...added, autoHeal: true }, EMPTY_DIRECTORY, { members })).toMatchObject(
+      STORES_NEW_ID,
+    );
     const notices = [{ ...LEADER, lineage: { ...LINEAGE, ancestors: [{ clusterId: 3n }] } }];
     expect(decideNext(added, EMPTY_DIRECTORY, { members, notices })).toMatchObject(STORES_NEW_ID);
     const network = { cluster: "c", brokerCluster: "c~9", ancestors: [], peers: [] };
-    expect(decideNext(added, EMPTY_DIRECTORY, { members, notices: [LEADER] }, { network }).kind).toBe("refuse");
+    expect(decideNext(added, EMPTY_DIRECTORY, { members, notices: [LEADER] }, { network }).kind).toBe(
+      "refuse",
+    );
   });
 
   describe("as a raft-node", () => {
@@ -126,7 +134,9 @@ describe("an empty member that a person has added", () => {
 
     it("repeats a first start unless it has run elsewhere since", () => {
       const begun = emptyDirectoryWith({ identity: { ...IDENTITY, hasRun: false, origin: "joined" } });
-      expect(decideNext(healing, begun, { notices: [LEADER], runHistory: "never-ran" })).toMatchObject(joinStep(1n));
+      expect(decideNext(healing, begun, { notices: [LEADER], runHistory: "never-ran" })).toMatchObject(
+        joinStep(1n),
+      );
       expect(nextStepWithAdvice(node, begun, { notices: [LEADER], runHistory: "has-run" })).toMatchObject({
         reason: { kind: "has-run-before", memberId: 1n },
         remedy: { id: "1" },
@@ -134,8 +144,12 @@ describe("an empty member that a person has added", () => {
     });
 
     it("begins if the initial members may have agreed on this directory", () => {
-      expect(decideNext(node, EMPTY_DIRECTORY, { notices: [LEADER], runHistory: "has-founded" })).toMatchObject(joinStep(1n));
-      expect(nextStepWithAdvice(node, UNUSED_DIRECTORY, { notices: [LEADER], runHistory: "has-run" })).toMatchObject({
+      expect(
+        decideNext(node, EMPTY_DIRECTORY, { notices: [LEADER], runHistory: "has-founded" }),
+      ).toMatchObject(joinStep(1n));
+      expect(
+        nextStepWithAdvice(node, UNUSED_DIRECTORY, { notices: [LEADER], runHistory: "has-run" }),
+      ).toMatchObject({
         reason: { kind: "has-run-before", memberId: 1n },
         remedy: { id: "1" },
       });
@@ -147,9 +161,13 @@ describe("an empty member that a person has added", () => {
       [{ kind: "refused" }, joinStep(1n)],
       [{ kind: "expired" }, joinStep(1n)],
     ])("with --auto-heal asks the leader whether it has had a later id: %j", (dryRun, expected) => {
-      expect(decideNext(healing, UNUSED_DIRECTORY, { notices: [FOLLOWER, LEADER], runHistory: "never-ran", dryRun })).toMatchObject(
-        expected,
-      );
+      expect(
+        decideNext(healing, UNUSED_DIRECTORY, {
+          notices: [FOLLOWER, LEADER],
+          runHistory: "never-ran",
+          dryRun,
+        }),
+      ).toMatchObject(expected);
     });
   });
 });

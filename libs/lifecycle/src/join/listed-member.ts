@@ -32,7 +32,10 @@ function joinByPeerUrls(input: StartInput): Step {
 }
 
 /** Joins a raft-node that knows its ids, after asking its peers whether it has run before. */
-function joinById(input: StartInput, { memberId, clusterId }: Pick<Identity, "memberId" | "clusterId">): Step {
+function joinById(
+  input: StartInput,
+  { memberId, clusterId }: Pick<Identity, "memberId" | "clusterId">,
+): Step {
   const { flags, directory, responses, randomIds } = input;
   const { notices, runHistory } = responses;
   const keepId = (): Step => startFirstRun(input, { memberId, clusterId, origin: "joined" });
@@ -58,7 +61,11 @@ function joinById(input: StartInput, { memberId, clusterId }: Pick<Identity, "me
   const isNeededForMajority = runHistory !== "unknown" && !notices.some(isFromLeader);
   if (!flags.autoHeal || isNeededForMajority || isResumed) return keepId();
   // The member may have healed before, and lost its data under a later id. The leader then knows its name.
-  const outcome = requestAdmission(input, "dryRun", { id: randomIds.memberId, requestedRole: "return", clusterId });
+  const outcome = requestAdmission(input, "dryRun", {
+    id: randomIds.memberId,
+    requestedRole: "return",
+    clusterId,
+  });
   if (outcome.kind === "pending") return outcome.step;
   return outcome.kind === "granted" ? joinUnderNewId(input) : keepId();
 }
@@ -68,7 +75,8 @@ export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
   const { flags, responses } = input;
   const { notices, reports, runHistory } = responses;
   if (notices === undefined) return ask({ about: "notices" });
-  if (reports === undefined) return ask({ about: "reports", requiredIds: notices.map(({ sender }) => sender) });
+  if (reports === undefined)
+    return ask({ about: "reports", requiredIds: notices.map(({ sender }) => sender) });
   // The notices leave out a cluster that a failover has replaced.
   const list = newestReport(
     reports.filter(({ clusterId }) => notices.some((notice) => isOfCluster(notice, { clusterId }))),

@@ -24,7 +24,8 @@ export function joinRestoredCluster(input: StartInput, ownId: bigint | undefined
   const { clusterId } = lineage;
   if (clusterId !== (flags.explicitIds?.clusterId ?? clusterId)) return undefined;
   const peerIds = notices.filter((notice) => isOfCluster(notice, lineage)).map(({ sender }) => sender);
-  if (reports === undefined) return ask({ about: "reports", requiredIds: notices.map(({ sender }) => sender) });
+  if (reports === undefined)
+    return ask({ about: "reports", requiredIds: notices.map(({ sender }) => sender) });
   const isSelf = (member: ListedMember): boolean =>
     ownId === undefined
       ? member.name === flags.name && (flags.isSeparateNode || hasOwnUrls(input, member))
@@ -32,7 +33,12 @@ export function joinRestoredCluster(input: StartInput, ownId: bigint | undefined
   const self = newestReport(reports.filter((report) => report.clusterId === clusterId))?.members.find(isSelf);
   if (self === undefined || notices.some(({ sender }) => sender === self.id)) return undefined;
   if (runHistory === undefined)
-    return ask({ about: "runHistory", self: self.id, peerIds, clusterIdentity: { clusterId, mark: lineage.mark } });
+    return ask({
+      about: "runHistory",
+      self: self.id,
+      peerIds,
+      clusterIdentity: { clusterId, mark: lineage.mark },
+    });
   return runHistory === "never-ran"
     ? startFirstRun(input, { memberId: self.id, clusterId, origin: "joined" })
     : undefined;

@@ -10,7 +10,9 @@ export function wasRenamedByOperator(takeover: {
   readonly markedLogEnds: readonly LogEnd[];
 }): boolean {
   const { logEndAtTakeover, markedLogEnds } = takeover;
-  return logEndAtTakeover !== undefined && markedLogEnds.some((last) => compareLogEnds(last, logEndAtTakeover) > 0);
+  return (
+    logEndAtTakeover !== undefined && markedLogEnds.some((last) => compareLogEnds(last, logEndAtTakeover) > 0)
+  );
 }
 
 /**
@@ -22,5 +24,9 @@ export function hasIgnoredReplacement(
   takeover: { readonly hasOriginalTimes: boolean; readonly lastRanAt: number },
 ): boolean {
   // `quorate restore` of a whole directory brings `member.json`, too.
-  return takeover.hasOriginalTimes && takeover.lastRanAt > directory.memberDirAddedAt && directory.storedIdentity === undefined;
+  return (
+    takeover.hasOriginalTimes &&
+    takeover.lastRanAt > directory.memberDirAddedAt &&
+    directory.storedIdentity === undefined
+  );
 }

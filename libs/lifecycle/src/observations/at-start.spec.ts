@@ -1,5 +1,13 @@
 import { AFTER_FAILOVER, FOLLOWER_INTENT } from "../../testing/recovered-cluster";
-import { queryStep, decideNext, OFFLINE, RAFT_NODE, USED_RECORD, successorWithMark, usedDirectoryWith } from "../../testing/starting-member";
+import {
+  queryStep,
+  decideNext,
+  OFFLINE,
+  RAFT_NODE,
+  USED_RECORD,
+  successorWithMark,
+  usedDirectoryWith,
+} from "../../testing/starting-member";
 import { recordAfterRecovery } from "../recovery";
 
 describe("a starting member with data", () => {
@@ -9,9 +17,9 @@ describe("a starting member with data", () => {
       ["http://m1", "http://old"],
       ["http://m2", "http://m3", "http://m4"],
     ];
-    expect(decideNext({ seedPeerUrls: ["http://m3"] }, directory, { serverInfos: undefined }, OFFLINE)).toEqual(
-      queryStep("serverInfos", { urls: [...own, ...others], purpose: "start", waitsFor: own }),
-    );
+    expect(
+      decideNext({ seedPeerUrls: ["http://m3"] }, directory, { serverInfos: undefined }, OFFLINE),
+    ).toEqual(queryStep("serverInfos", { urls: [...own, ...others], purpose: "start", waitsFor: own }));
     expect(decideNext({}, {}, { serverInfos: undefined })).toEqual(
       queryStep("serverInfos", { urls: ["http://m2"], purpose: "check" }),
     );
@@ -20,7 +28,9 @@ describe("a starting member with data", () => {
   it("greets nobody if it has no broker of its own, but looks for a failover even if it was restored on purpose", () => {
     expect(decideNext({ hasOwnBroker: false }, {}, { serverInfos: undefined }).kind).toBe("run");
     expect(
-      decideNext({}, usedDirectoryWith({ etcdRestore: { revivedClusterId: 8n } }), { serverInfos: undefined }),
+      decideNext({}, usedDirectoryWith({ etcdRestore: { revivedClusterId: 8n } }), {
+        serverInfos: undefined,
+      }),
     ).toMatchObject(queryStep("serverInfos"));
   });
 
@@ -39,7 +49,9 @@ describe("a starting member with data", () => {
 
   it("keeps its data beside a successor if they were restored on purpose", () => {
     const record = { ...USED_RECORD, etcdRestore: { revivedClusterId: 8n } };
-    expect(decideNext({}, { record }, { serverInfos: [successorWithMark(5)] })).toMatchObject({ kind: "run" });
+    expect(decideNext({}, { record }, { serverInfos: [successorWithMark(5)] })).toMatchObject({
+      kind: "run",
+    });
   });
 
   it("doesn't give way to a recovery of its original", () => {
@@ -49,7 +61,9 @@ describe("a starting member with data", () => {
   });
 
   it("runs after a failover as a raft-node whose flags have the former id", () => {
-    expect(decideNext(RAFT_NODE, { record: recordAfterRecovery(USED_RECORD, FOLLOWER_INTENT) })).toMatchObject({
+    expect(
+      decideNext(RAFT_NODE, { record: recordAfterRecovery(USED_RECORD, FOLLOWER_INTENT) }),
+    ).toMatchObject({
       kind: "run",
       lineage: AFTER_FAILOVER,
     });

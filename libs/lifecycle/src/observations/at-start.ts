@@ -11,9 +11,14 @@ export function findSuccessors(input: StartInput, identity: Identity): Successor
   const { record } = directory;
   const own = lineageOf(record, identity.clusterId);
   if (!flags.hasOwnBroker)
-    return selectSuccessors(record.notedSuccessor ? [{ lineage: record.notedSuccessor, where: "" }] : [], own);
+    return selectSuccessors(
+      record.notedSuccessor ? [{ lineage: record.notedSuccessor, where: "" }] : [],
+      own,
+    );
   if (responses.serverInfos === undefined) return serverInfoQuery(input, identity);
-  const sightings = toForeignMembers(withoutOriginals(successfulProbes(responses.serverInfos), record.addresses));
+  const sightings = toForeignMembers(
+    withoutOriginals(successfulProbes(responses.serverInfos), record.addresses),
+  );
   return selectSuccessors(sightings, own).filter((successor) => mustReactTo(successor, record, own));
 }
 
@@ -23,9 +28,13 @@ export function serverInfoQuery(input: StartInput, identity: Identity): HostQuer
 }
 
 /** Whether any listed peer runs in a cluster that names this member's cluster as replaced. */
-export function hasSuccessorAtPeers({ flags, directory, responses }: StartInput, identity: Identity): boolean | HostQuery {
+export function hasSuccessorAtPeers(
+  { flags, directory, responses }: StartInput,
+  identity: Identity,
+): boolean | HostQuery {
   if (!flags.hasOwnBroker) return false;
-  if (responses.serverInfos === undefined) return { about: "serverInfos", urls: identity.peers, purpose: "check" };
+  if (responses.serverInfos === undefined)
+    return { about: "serverInfos", urls: identity.peers, purpose: "check" };
   const own = lineageOf(directory.record, identity.clusterId);
   return selectSuccessors(toForeignMembers(successfulProbes(responses.serverInfos)), own).length > 0;
 }
@@ -88,7 +97,11 @@ export function withoutReplacedClusters(input: StartInput): StartInput {
   return { ...current, flags: { ...flags, forceNewCluster, explicitIds } };
 }
 
-function findSuccessorOfExplicitId({ flags, directory: { record }, responses }: StartInput): Lineage | undefined {
+function findSuccessorOfExplicitId({
+  flags,
+  directory: { record },
+  responses,
+}: StartInput): Lineage | undefined {
   const { explicitIds, forceNewCluster } = flags;
   if (explicitIds === undefined) return undefined;
   const replacesExplicitId = (lineage: Lineage | undefined): boolean =>
@@ -100,12 +113,20 @@ function findSuccessorOfExplicitId({ flags, directory: { record }, responses }: 
   return replacesExplicitId(record.lineage) || mayHaveDroppedId ? record.lineage : undefined;
 }
 
-function isSuperseded(lineage: Lineage | undefined, { responses: { notices = [] }, directory }: StartInput): boolean {
+function isSuperseded(
+  lineage: Lineage | undefined,
+  { responses: { notices = [] }, directory }: StartInput,
+): boolean {
   const knownLineages = [directory.record.notedSuccessor, ...notices.map((notice) => notice.lineage)];
   // A member that has not met the successor yet doesn't know that its cluster has outlived it. A peer of it may.
   const bestInformed =
-    knownLineages.find((candidate) => candidate?.outlived !== undefined && candidate.clusterId === lineage?.clusterId) ?? lineage;
-  return bestInformed !== undefined && knownLineages.some((other) => other !== undefined && supersedes(other, bestInformed));
+    knownLineages.find(
+      (candidate) => candidate?.outlived !== undefined && candidate.clusterId === lineage?.clusterId,
+    ) ?? lineage;
+  return (
+    bestInformed !== undefined &&
+    knownLineages.some((other) => other !== undefined && supersedes(other, bestInformed))
+  );
 }
 
 function knownUrls({ flags, directory }: StartInput, { peers }: Identity): string[] {

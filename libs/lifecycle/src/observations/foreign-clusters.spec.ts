@@ -10,7 +10,9 @@ describe("a forced member", () => {
     [1, ["m2"], true],
   ])("of %i initial members takes %p for a minority: %p", (initialMembers, names, mayBeIdle) => {
     const serverInfos = names.map((name) => serverInfo(name));
-    expect(runReview({ responses: { serverInfos } }, initialMembers).otherCluster).toMatchObject({ mayBeIdle });
+    expect(runReview({ responses: { serverInfos } }, initialMembers).otherCluster).toMatchObject({
+      mayBeIdle,
+    });
   });
 
   it.each([
@@ -46,7 +48,9 @@ describe("a running member", () => {
       isUnrelated: false,
     });
     const other = serverInfo("m2", { brokerCluster: "c~5" });
-    expect(runReview({ lineage, responses: { serverInfos: [other] } }).rival).toMatchObject({ isUnrelated: true });
+    expect(runReview({ lineage, responses: { serverInfos: [other] } }).rival).toMatchObject({
+      isUnrelated: true,
+    });
   });
 
   it("stays ready after a restore beside one member of a cluster that was recovered before", () => {
@@ -60,7 +64,9 @@ describe("a running member", () => {
     const voters = ["m1", "m2", "m3"].map((name) => ({ name, peerUrls: [] }));
     const record = activeRecordWith({ forcedFrom: { clusterId: 7n, voters } });
     const serverInfos = [serverInfo("m2", { brokerCluster: "c~5" })];
-    expect(runReview({ record, responses: { serverInfos } }).otherCluster).toMatchObject({ mayBeIdle: false });
+    expect(runReview({ record, responses: { serverInfos } }).otherCluster).toMatchObject({
+      mayBeIdle: false,
+    });
   });
 
   it("reports a clone that has called, and stays ready", () => {

@@ -32,7 +32,8 @@ export function foreignClusterOnSameBrokers({
 export function foreignClusterOnOtherBrokers(input: ReviewInput): ForeignCluster | undefined {
   const { flags, cluster, lineage, record, responses } = input;
   const ownBrokers = flags.brokerClusterName(cluster, lineage.clusterId);
-  const isOther = (brokers: BrokerName): boolean => brokers.cluster === cluster && brokers.brokerCluster !== ownBrokers;
+  const isOther = (brokers: BrokerName): boolean =>
+    brokers.cluster === cluster && brokers.brokerCluster !== ownBrokers;
   const serverInfos = successfulProbes(responses.serverInfos);
   const running = withoutOriginals(serverInfos, record.addresses).filter(isOther);
   const caller = responses.callers?.find(isOther);

@@ -30,7 +30,8 @@ export function findLeader(
   const ownNotices = notices.filter((notice) => isOfCluster(notice, clusterIdentity));
   const leaders = ownNotices.filter(isFromLeader).sort((a, b) => b.term - a.term);
   const [newest] = leaders;
-  if (newest === undefined) return { kind: "no-leader", reachable: ownNotices.map(({ name }) => name).sort() };
+  if (newest === undefined)
+    return { kind: "no-leader", reachable: ownNotices.map(({ name }) => name).sort() };
   const other = leaders.find((leader) => !isOfCluster(leader, newest.lineage));
   return other === undefined
     ? { kind: "leader", notice: newest }

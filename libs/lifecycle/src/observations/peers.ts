@@ -36,7 +36,11 @@ export function observePeers(input: ReviewInput): PeerObservations {
   };
 }
 
-export function peerNotices({ responses: { notices = [] }, lineage, memberId }: ReviewInput): PeerLeaderNotice[] {
+export function peerNotices({
+  responses: { notices = [] },
+  lineage,
+  memberId,
+}: ReviewInput): PeerLeaderNotice[] {
   return notices.filter((notice) => notice.sender !== memberId && isOfCluster(notice, lineage));
 }
 

@@ -10,7 +10,10 @@ import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
 
 /** Whether a restore has made this member's cluster, and no leader has appended to its log yet. */
-export function isFreshRestore({ lineage, ownStatus: own }: Pick<RunningMember, "lineage" | "ownStatus">): boolean {
+export function isFreshRestore({
+  lineage,
+  ownStatus: own,
+}: Pick<RunningMember, "lineage" | "ownStatus">): boolean {
   return lineage.origin !== undefined && own.lastIndex <= (lineage.restoredIndex ?? -1);
 }
 
@@ -21,7 +24,9 @@ function isFromFreshRestore({ lineage, term }: PeerLeaderNotice): boolean {
 
 /** Whether these members were restored to different points, and none of those clusters has had a leader. */
 export function haveDifferentRestorePoints(notices: readonly PeerLeaderNotice[]): boolean {
-  return notices.every(isFromFreshRestore) && notices.some((notice) => !isOfCluster(notice, notices[0]!.lineage));
+  return (
+    notices.every(isFromFreshRestore) && notices.some((notice) => !isOfCluster(notice, notices[0]!.lineage))
+  );
 }
 
 /** Returns the last notices of the members that a restore has put into another cluster than this one. */

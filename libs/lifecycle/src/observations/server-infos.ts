@@ -13,7 +13,10 @@ export function parseClusterIdSuffix({ cluster, brokerCluster }: BrokerName): bi
 }
 
 /** Drops the server infos from vacated addresses. A recovery or a split brain of the original doesn't concern its clone. */
-export function withoutOriginals(serverInfos: readonly PeerServerInfo[], addresses: Addresses): PeerServerInfo[] {
+export function withoutOriginals(
+  serverInfos: readonly PeerServerInfo[],
+  addresses: Addresses,
+): PeerServerInfo[] {
   return serverInfos.filter(({ url }) => !vacatedUrls(addresses).includes(url));
 }
 

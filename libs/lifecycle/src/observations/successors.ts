@@ -75,7 +75,11 @@ export function selectSuccessors(members: readonly ForeignMember[], own: Lineage
 }
 
 /** Whether a cluster must react to this successor. A cluster that was restored on purpose need not, if the recovery may have meant another cluster. */
-export function mustReactTo({ mayTargetOtherCluster }: Successor, { etcdRestore }: MemberRecord, own: Lineage): boolean {
+export function mustReactTo(
+  { mayTargetOtherCluster }: Successor,
+  { etcdRestore }: MemberRecord,
+  own: Lineage,
+): boolean {
   return !mayTargetOtherCluster || etcdRestore.revivedClusterId !== own.clusterId;
 }
 

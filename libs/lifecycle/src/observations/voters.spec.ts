@@ -12,7 +12,10 @@ describe("an initial member that has restored the initial backup", () => {
     ["has begun without it for one of another cluster", empty, 1],
   ])("takes an initial member that %s", (_, copy, others) => {
     const initialMembers = [{ id: 2n, name: "m2", response: { kind: "begun", agreement, copy } }] as const;
-    const facts = createReviewInput({ responses: { initialMembers }, record: { ...ACTIVE_RECORD, agreement } });
+    const facts = createReviewInput({
+      responses: { initialMembers },
+      record: { ...ACTIVE_RECORD, agreement },
+    });
     expect(observeVoters(facts).inOtherCluster).toHaveLength(others);
   });
 });
@@ -55,7 +58,11 @@ describe("a member without a leader", () => {
       ...{ copies: named("m9", "m8", "m7"), inOtherCluster: named("m6", "m5") },
       ...{ empty: ["m3", "m4"], unresponsive: ["m2"] },
     });
-    const joined = { ...facts, responses: { initialMembers: initialMembers.slice(0, 4) }, record: ACTIVE_RECORD };
+    const joined = {
+      ...facts,
+      responses: { initialMembers: initialMembers.slice(0, 4) },
+      record: ACTIVE_RECORD,
+    };
     expect(observeVoters(createReviewInput(joined)).inOtherCluster).toEqual([]);
   });
 });

@@ -2,8 +2,18 @@ import type { OtherCluster, ReviewInput, SideReport } from "../inputs";
 import { mayBeClone } from "../record";
 import { successfulProbes, safeUrlsToDial, withoutOriginals } from "./server-infos";
 import { listedUrls, observePeers, type PeerObservations } from "./peers";
-import { foreignClusterOnOtherBrokers, foreignClusterOnSameBrokers, type ForeignCluster } from "./foreign-clusters";
-import { mustReactTo, toForeignMembers, selectSuccessors, type ForeignMember, type Successor } from "./successors";
+import {
+  foreignClusterOnOtherBrokers,
+  foreignClusterOnSameBrokers,
+  type ForeignCluster,
+} from "./foreign-clusters";
+import {
+  mustReactTo,
+  toForeignMembers,
+  selectSuccessors,
+  type ForeignMember,
+  type Successor,
+} from "./successors";
 import { observeVoters, type VoterObservations } from "./voters";
 
 /** What a running member observes in one review. It has the same form for embedded and for shared brokers. */
@@ -56,7 +66,12 @@ export function observe(input: ReviewInput): Observations {
     thirdCluster: peers.rivals.find((rival) => rival.isUnrelated === true && !isReporter(rival)),
     selfUrls: serverInfos.flatMap(({ url, isSelf }) => (isSelf === true ? url : [])),
     safeUrls: mayBeClone(record.addresses)
-      ? safeUrlsToDial(listedUrls(input), serverInfos, record.addresses, flags.brokerClusterName(cluster, lineage.clusterId))
+      ? safeUrlsToDial(
+          listedUrls(input),
+          serverInfos,
+          record.addresses,
+          flags.brokerClusterName(cluster, lineage.clusterId),
+        )
       : undefined,
   };
 }
@@ -67,11 +82,17 @@ export function seesPredecessor({ flags, cluster, lineage, responses }: ReviewIn
   if (source === undefined) return false;
   const { serverInfos, notices = [] } = responses;
   return flags.hasOwnBroker
-    ? successfulProbes(serverInfos).some((info) => info.brokerCluster === flags.brokerClusterName(cluster, source.clusterId))
+    ? successfulProbes(serverInfos).some(
+        (info) => info.brokerCluster === flags.brokerClusterName(cluster, source.clusterId),
+      )
     : notices.some((notice) => notice.leader !== undefined && notice.lineage?.clusterId === source.clusterId);
 }
 
-function visibleMembers({ flags, record, responses: { serverInfos, notices = [] } }: ReviewInput): ForeignMember[] {
+function visibleMembers({
+  flags,
+  record,
+  responses: { serverInfos, notices = [] },
+}: ReviewInput): ForeignMember[] {
   return flags.hasOwnBroker
     ? toForeignMembers(withoutOriginals(successfulProbes(serverInfos), record.addresses))
     : notices.flatMap(({ name, lineage }) => (lineage ? { lineage, where: name } : []));

@@ -1,4 +1,9 @@
-import { NEW_LINEAGE, OLD_LINEAGE, SUCCESSOR_RECOVERY_ID, REPLACED_ANCESTOR } from "../../testing/recovered-cluster";
+import {
+  NEW_LINEAGE,
+  OLD_LINEAGE,
+  SUCCESSOR_RECOVERY_ID,
+  REPLACED_ANCESTOR,
+} from "../../testing/recovered-cluster";
 import { dataUpTo, FORK, IDENTITY, decideNext, USED_RECORD } from "../../testing/starting-member";
 import type { MemberRecord } from "../record";
 
@@ -15,7 +20,12 @@ describe("a member of a cancelled recovery, which a leader would admit", () => {
 
   it.each([
     ["the former cluster", OLD_LINEAGE, false, [REPLACED_ANCESTOR]],
-    ["the former cluster, after a repeated failover", OLD_LINEAGE, false, [{ ...REPLACED_ANCESTOR, clusterId: 7n }, REPLACED_ANCESTOR]],
+    [
+      "the former cluster, after a repeated failover",
+      OLD_LINEAGE,
+      false,
+      [{ ...REPLACED_ANCESTOR, clusterId: 7n }, REPLACED_ANCESTOR],
+    ],
     ["another recovery from the same entry", recoveredAt(FORK.index), false, [REPLACED_ANCESTOR]],
     ["a recovery from an earlier entry", recoveredAt(FORK.index - 1), true, [REPLACED_ANCESTOR]],
     ["a restored cluster", { ...OLD_LINEAGE, mark: 6 }, true, [REPLACED_ANCESTOR]],

@@ -13,11 +13,18 @@ export function describeExtraWrites(data: QueryResponses["ownData"], fromRevisio
  * Compares retired data with the cluster that would admit their member, and records the writes that this cluster may lack. With three
  * clusters, the member may have been retired for one of them and be admitted by another.
  */
-export function recordExtraWrites({ directory: { record }, responses }: StartInput, retirement: Retired): Step | undefined {
+export function recordExtraWrites(
+  { directory: { record }, responses }: StartInput,
+  retirement: Retired,
+): Step | undefined {
   const leader = findLeader(responses.notices ?? [], undefined);
   const admittingLineage = leader.kind === "leader" ? leader.notice.lineage : undefined;
   const own = lineageOf(record, retirement.clusterId);
-  if (retirement.extraWrites !== undefined || admittingLineage === undefined || isSameCluster(admittingLineage, own))
+  if (
+    retirement.extraWrites !== undefined ||
+    admittingLineage === undefined ||
+    isSameCluster(admittingLineage, own)
+  )
     return undefined;
   const isContained = (copy: Copy): boolean => compareWithCluster(copy, admittingLineage) === "behind";
   if (sourcesIfCancelled(record, own).some(isContained)) return undefined;

@@ -27,14 +27,20 @@ describe("a member that must not vote with its data", () => {
     });
   });
 
-  it.each([rolledBack, { corruption: CORRUPTION }])("heals only once a leader would admit it", (directory) => {
-    expect(nextStepWithAdvice({ autoHeal: true }, directory)).toMatchObject({
-      kind: "wait",
-      reason: { kind: "admission", delay: { kind: "no-leader", seesOtherLeader: false } },
-      remedy: { kind: "restore-majority" },
-    });
-    expect(decideNext({ autoHeal: true }, directory, GRANTED)).toMatchObject({ kind: "quarantine", part: "data" });
-  });
+  it.each([rolledBack, { corruption: CORRUPTION }])(
+    "heals only once a leader would admit it",
+    (directory) => {
+      expect(nextStepWithAdvice({ autoHeal: true }, directory)).toMatchObject({
+        kind: "wait",
+        reason: { kind: "admission", delay: { kind: "no-leader", seesOtherLeader: false } },
+        remedy: { kind: "restore-majority" },
+      });
+      expect(decideNext({ autoHeal: true }, directory, GRANTED)).toMatchObject({
+        kind: "quarantine",
+        part: "data",
+      });
+    },
+  );
 
   it("doesn't ask the leader of another cluster", () => {
     const notices = [{ ...LEADER, lineage: { ...LINEAGE, mark: 6 } }];
@@ -68,7 +74,9 @@ describe("healing", () => {
   const lost = { contents: "log-lost" } as const;
 
   it("fetches a corrupt state again without asking a leader, once there is room", () => {
-    expect(decideNext(heal, state, { diskSpace: undefined })).toEqual(queryStep("diskSpace", { part: "state" }));
+    expect(decideNext(heal, state, { diskSpace: undefined })).toEqual(
+      queryStep("diskSpace", { part: "state" }),
+    );
     expect(nextStepWithAdvice(heal, state, { diskSpace: { problem: "full" } })).toMatchObject({
       kind: "wait",
       reason: { kind: "no-room", problem: "full" },
@@ -89,7 +97,9 @@ describe("healing", () => {
     ["a lost log", lost, undefined],
   ])("asks the leader before it gives up %s", (_, directory, formerId) => {
     const request = { id: 77n, formerId, clusterId: 8n, committed: dataUpTo(10).committed };
-    expect(decideNext(heal, directory, { notices: [LEADER] })).toMatchObject(queryStep("dryRun", { request }));
+    expect(decideNext(heal, directory, { notices: [LEADER] })).toMatchObject(
+      queryStep("dryRun", { request }),
+    );
   });
 
   it("measures only retired data, and notes the writes of diverged ones once", () => {
@@ -121,7 +131,9 @@ describe("healing", () => {
 
   it.each(["refused", "expired"])("ends, and keeps the data, if the verdict is %s", (kind) => {
     const heard = { notices: [LEADER], dryRun: { kind, why: "no" } };
-    expect(nextStepWithAdvice(heal, { corruption: { ...CORRUPTION, why: "a bad block" } }, heard)).toMatchObject({
+    expect(
+      nextStepWithAdvice(heal, { corruption: { ...CORRUPTION, why: "a bad block" } }, heard),
+    ).toMatchObject({
       reason: {
         kind: "healing-refused",
         verdict: { kind, why: "no" },
@@ -141,7 +153,13 @@ describe("healing", () => {
   it("first notes that the member has run, and drops the addresses that it must not call", () => {
     const unrun = { ...directoryUsedBy({ hasRun: false }), corruption: CORRUPTION };
     expect(decideNext(heal, unrun, GRANTED)).toEqual({ kind: "write", record: USED_RECORD });
-    const network = { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], blockedUrls: ["http://m3"] };
+    const network = {
+      cluster: "c",
+      brokerCluster: "c",
+      ancestors: [],
+      peers: [],
+      blockedUrls: ["http://m3"],
+    };
     const moved = { ...directoryUsedBy({ peers: ["http://m2", "http://m3"] }), corruption: CORRUPTION };
     expect(decideNext(heal, moved, GRANTED, { network })).toEqual({ kind: "write", record: USED_RECORD });
   });

@@ -27,7 +27,8 @@ export function healUnusableData(input: StartInput, identity: Identity): Step | 
 
   const isLogUsable =
     corruption?.part === "state" && directory.contents !== "log-lost" && retirement === undefined;
-  if (responses.diskSpace === undefined) return ask({ about: "diskSpace", part: isLogUsable ? "state" : "log" });
+  if (responses.diskSpace === undefined)
+    return ask({ about: "diskSpace", part: isLogUsable ? "state" : "log" });
   const { problem } = responses.diskSpace;
   if (problem !== undefined)
     return { kind: "wait", reason: { kind: "no-room", problem }, ms: DISK_SPACE_RETRY_MS };
@@ -61,18 +62,27 @@ function quarantineLog(input: StartInput, identity: Identity, dataProblem: Unusa
 }
 
 /** Reads how far retired data reach, and records any committed writes in them that the leader lacks. */
-function recordDivergedWrites({ directory: { record }, responses }: StartInput, retirement: Retired): Step | undefined {
+function recordDivergedWrites(
+  { directory: { record }, responses }: StartInput,
+  retirement: Retired,
+): Step | undefined {
   const { ownData, dryRun } = responses;
   const isDiverged = retirement.state === "diverged";
   if (ownData === undefined)
     return ask({ about: "ownData", fromIndex: isDiverged ? retirement.fromIndex : undefined });
   const hasExtraWrites = isDiverged || (dryRun?.kind === "granted" && dryRun.lacksEntry === true);
   if (!hasExtraWrites || retirement.extraWrites !== undefined) return undefined;
-  const extraWrites = describeExtraWrites(ownData, ownData === "unreadable" ? undefined : ownData.fromRevision);
+  const extraWrites = describeExtraWrites(
+    ownData,
+    ownData === "unreadable" ? undefined : ownData.fromRevision,
+  );
   return write({ ...record, retirement: { ...retirement, extraWrites } });
 }
 
-function findDataProblem({ directory }: StartInput, retirement: Retired | undefined): UnusableDataReason | undefined {
+function findDataProblem(
+  { directory }: StartInput,
+  retirement: Retired | undefined,
+): UnusableDataReason | undefined {
   if (retirement !== undefined) return { kind: "retired", retirement };
   if (directory.corruption !== undefined) return { kind: "corrupt", why: directory.corruption.why };
   return directory.contents === "log-lost" ? { kind: "log-lost" } : undefined;
@@ -83,7 +93,8 @@ function chooseRefusal(
   { memberId }: Identity,
   retirement: Retired | undefined,
 ): RefusalReason {
-  if (directory.corruption !== undefined) return { kind: "corrupt", explanation: directory.corruption.explanation };
+  if (directory.corruption !== undefined)
+    return { kind: "corrupt", explanation: directory.corruption.explanation };
   return retirement === undefined
     ? { kind: "log-lost", memberId }
     : { kind: "retired", retirement, memberId };

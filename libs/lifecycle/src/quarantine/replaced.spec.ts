@@ -26,7 +26,12 @@ describe("a member of a replaced cluster", () => {
       retirement: { state: "replaced", clusterId: 8n },
       addresses: { rejoin: ["http://m2"] },
     } as const;
-    const network = { cluster: "c", brokerCluster: "c~9", ancestors: successorWithMark(5).ancestors, peers: [] };
+    const network = {
+      cluster: "c",
+      brokerCluster: "c~9",
+      ancestors: successorWithMark(5).ancestors,
+      peers: [],
+    };
     expect(decideNext({}, { record }, { notices: [LEADER], dryRun }, { network })).toMatchObject(step);
   });
 
@@ -40,8 +45,12 @@ describe("a member of a replaced cluster", () => {
         agreement: { clusterId: 8n, directories: new Map() },
       },
     };
-    const step = (heard: FakeResponses, more = {}) => decideNext({}, directory, { notices: [LEADER], ...heard }, more);
-    expect(step({ serverInfos: [successorWithMark(5)] }, OFFLINE)).toHaveProperty("network.brokerCluster", "c~9");
+    const step = (heard: FakeResponses, more = {}) =>
+      decideNext({}, directory, { notices: [LEADER], ...heard }, more);
+    expect(step({ serverInfos: [successorWithMark(5)] }, OFFLINE)).toHaveProperty(
+      "network.brokerCluster",
+      "c~9",
+    );
     expect(step({})).toMatchObject(queryStep("dryRun", { request: { id: 77n, requestedRole: "voter" } }));
     expect(step({ dryRun: { kind: "expired", why: "" } }).kind).toBe("refuse");
     expect(withAdvice(step(GRANTED))).toMatchObject({

@@ -1,5 +1,12 @@
 import { InvariantError } from "@quorate/base";
-import { FENCED, NEW_LINEAGE, OLD_LINEAGE, SUCCESSOR_RECOVERY_ID, OUTLIVING_LINEAGE, SERVING } from "../../testing/recovered-cluster";
+import {
+  FENCED,
+  NEW_LINEAGE,
+  OLD_LINEAGE,
+  SUCCESSOR_RECOVERY_ID,
+  OUTLIVING_LINEAGE,
+  SERVING,
+} from "../../testing/recovered-cluster";
 import { ADMITTED, IDENTITY, JOINING, USED_RECORD } from "../../testing/starting-member";
 import { checkTransitions, recordStatesOf } from "./check-record";
 import { NONE, type MemberRecord } from "./member-record";

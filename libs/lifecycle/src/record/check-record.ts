@@ -21,7 +21,9 @@ export type RecordStates = { readonly [Machine in MachineName]: MemberRecord[Mac
 type Invariant = readonly [rule: string, holds: (record: MemberRecord) => boolean];
 
 /** The invariants that must hold when a state machine enters a state. They may not hold for ever, because an operator may change the files. */
-const ENTRY_INVARIANTS: { readonly [Machine in MachineName]: Partial<Record<RecordStates[Machine], Invariant>> } = {
+const ENTRY_INVARIANTS: {
+  readonly [Machine in MachineName]: Partial<Record<RecordStates[Machine], Invariant>>;
+} = {
   membership: {
     admitted: [
       "an admitted directory has an id, and the identity that it was admitted under",

@@ -9,7 +9,10 @@ import { ask, refuse, type RecoveryStep } from "./steps";
  *
  * @param side Set if this side of a split brain is fenced.
  */
-export function chooseCopy(input: RecoveryInput, side: SplitBrainSide | undefined): CopyChoice | RecoveryStep {
+export function chooseCopy(
+  input: RecoveryInput,
+  side: SplitBrainSide | undefined,
+): CopyChoice | RecoveryStep {
   const survey = confirmQuorumLoss(input, side !== undefined);
   if ("kind" in survey) return survey;
   const chosen = pickCopy(survey, input.options, side !== undefined);
@@ -21,7 +24,9 @@ export function chooseCopy(input: RecoveryInput, side: SplitBrainSide | undefine
 function confirmQuorumLoss({ responses }: RecoveryInput, isFenced: boolean): Survey | RecoveryStep {
   if (responses.survey === undefined) return ask({ about: "survey" });
   const survey = responses.laterSurvey ?? responses.survey;
-  const clusterIds = [...new Set(survey.copies.filter(isActiveLocalCopy).map(({ lineage }) => lineage.clusterId))];
+  const clusterIds = [
+    ...new Set(survey.copies.filter(isActiveLocalCopy).map(({ lineage }) => lineage.clusterId)),
+  ];
   if (clusterIds.length > 1) return refuse({ kind: "different-clusters", clusterIds });
   // A fenced side has stopped serving, however many of its members run.
   if (isFenced && survey.memberWithLeader === undefined) return survey;

@@ -1,6 +1,12 @@
 // What does `quorate recover` do next: ask, refuse, ask for a confirmation, or order a recovery?
 export type * from "./input";
-export { createInPlaceIntent, createKeepIntent, replacedCopies, recoveredMemberUrls, votersToRegain } from "./intents";
+export {
+  createInPlaceIntent,
+  createKeepIntent,
+  replacedCopies,
+  recoveredMemberUrls,
+  votersToRegain,
+} from "./intents";
 export { planRecovery } from "./plan-recovery";
 export type * from "./plans";
 export type * from "./steps";

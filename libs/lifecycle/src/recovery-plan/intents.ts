@@ -21,7 +21,11 @@ export function createKeepIntent({ lineage, otherSide }: KeepPlan, confirmedAt: 
  * @param clusterId The id of the new cluster.
  * @param confirmedAt The time of the operator's confirmation.
  */
-export function createInPlaceIntent(plan: NewClusterPlan, clusterId: bigint, confirmedAt: number): RecoveryIntent {
+export function createInPlaceIntent(
+  plan: NewClusterPlan,
+  clusterId: bigint,
+  confirmedAt: number,
+): RecoveryIntent {
   const { chosen, revision, otherSide } = plan;
   const intent = createSourceIntent({
     clusterId,
@@ -50,7 +54,11 @@ export function replacedCopies({ chosen, survey }: CopyChoice): SurveyedCopy[] {
 }
 
 /** Returns the peer URLs of the new cluster's member, and those of the former members, which it keeps dialing. */
-export function recoveredMemberUrls({ survey, directory, member }: CopyChoice): ReturnType<typeof urlsAfterRecovery> {
+export function recoveredMemberUrls({
+  survey,
+  directory,
+  member,
+}: CopyChoice): ReturnType<typeof urlsAfterRecovery> {
   const listed = survey.members.flatMap(({ peerUrls }) => peerUrls);
   return urlsAfterRecovery(directory.record.addresses, member.peerUrls, listed);
 }

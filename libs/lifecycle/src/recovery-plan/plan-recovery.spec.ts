@@ -48,9 +48,7 @@ function run(first: Scene, options: RecoveryOptions = {}, later: Scene = {}) {
     if (step.kind === "ask") {
       const { about } = step.query;
       const usual =
-        "survey" in step.query
-          ? (scene.witness ?? { objects: [], notes: [] })
-          : (scene.survey ?? survey());
+        "survey" in step.query ? (scene.witness ?? { objects: [], notes: [] }) : (scene.survey ?? survey());
       known = { ...known, responses: { ...known.responses, [about]: scene[about] ?? usual } };
       asked.push(about);
     } else if (step.kind === "confirm") {
@@ -139,7 +137,10 @@ describe("planRecovery", () => {
       "members-not-asked",
       { survey: survey({ gaps: [{ name: "m2", memberId: 2n, why: "", mayRun: true }] }) },
     ],
-    ["unreadable-copies", { survey: survey({ gaps: [{ name: "backup", why: "", howToRead: "Mount it." }] }) }],
+    [
+      "unreadable-copies",
+      { survey: survey({ gaps: [{ name: "backup", why: "", howToRead: "Mount it." }] }) },
+    ],
     ["unreadable-witness", { witness: witness("no access") }],
     ["no-newest-cluster", { survey: survey({ copies: cycle }) }],
   ])("refuses with %s, unless the operator names the copy", (refusal, scene) => {

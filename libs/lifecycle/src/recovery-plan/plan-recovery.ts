@@ -62,7 +62,9 @@ function planNewCluster(input: RecoveryInput, choice: CopyChoice): RecoveryStep 
   if (noteRefusal !== undefined && !isClone) return noteRefusal;
 
   const cleanStopNotes = findCleanStopNotes(witness, chosen, survey.members);
-  const gaps = survey.gaps.filter(({ memberId }) => !cleanStopNotes.some(({ member }) => member === memberId));
+  const gaps = survey.gaps.filter(
+    ({ memberId }) => !cleanStopNotes.some(({ member }) => member === memberId),
+  );
   const plan: NewClusterPlan = {
     kind: "new-cluster",
     ...choice,
@@ -117,7 +119,8 @@ function revalidatePlan(
 ): RecoveryStep | undefined {
   const changed = input.directories.find(
     (current) =>
-      current.hasUnfinishedRecovery || (current.path === plan.directory.path && hasChanged(plan.directory, current)),
+      current.hasUnfinishedRecovery ||
+      (current.path === plan.directory.path && hasChanged(plan.directory, current)),
   );
   if (changed !== undefined) return refuse({ kind: "directory-changed", path: changed.path });
   if (plan.kind === "keep-side") return undefined;

@@ -40,16 +40,19 @@ describe("the source of a recovery", () => {
       ...LINEAGE,
       ancestors: [...[4n, 3n, 1n].map((clusterId) => ({ ...FAILED_OVER, clusterId })), { clusterId: 2n }],
     };
-    expect(createSourceIntent({ ...REQUEST, source: lineage, isFailover: true }).lineage.ancestors).toMatchObject(
-      [8n, 4n, 3n, 1n].map((clusterId) => ({ clusterId })),
-    );
+    expect(
+      createSourceIntent({ ...REQUEST, source: lineage, isFailover: true }).lineage.ancestors,
+    ).toMatchObject([8n, 4n, 3n, 1n].map((clusterId) => ({ clusterId })));
   });
 });
 
 describe("a member after a recovery in place", () => {
   it("is no longer on its way back from a cancelled recovery", () => {
     const cancellation = { state: "cancelled", recovery: { clusterId: 8n, orderedAt: 1000 } } as const;
-    const record = recordAfterRecovery({ ...USED_RECORD, cancellation }, createSourceIntent({ ...REQUEST, isFailover: false }));
+    const record = recordAfterRecovery(
+      { ...USED_RECORD, cancellation },
+      createSourceIntent({ ...REQUEST, isFailover: false }),
+    );
     expect(record.cancellation).toEqual({ state: "none" });
   });
 });

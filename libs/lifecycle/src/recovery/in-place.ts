@@ -15,7 +15,13 @@
  * Changing the data of all members together would need an agreement that survives a crash of each. Here nobody but the source decides
  * anything, and a member that was down follows whenever it returns.
  */
-import { findAncestor, ancestorsAfterRecovery, compareLogEnds, type Fork, type Lineage } from "@quorate/lineage";
+import {
+  findAncestor,
+  ancestorsAfterRecovery,
+  compareLogEnds,
+  type Fork,
+  type Lineage,
+} from "@quorate/lineage";
 import type { QueryResponses, DiskState } from "../inputs";
 import { NONE, retirementIn, withAddresses, type RecoveryIntent, type MemberRecord } from "../record";
 
@@ -43,9 +49,11 @@ export type IntentObstacle = "unreadable" | "other-cluster" | "corrupt" | "log-c
 
 /** Returns the recovery intent that the source stores. */
 export function createSourceIntent(request: RecoveryRequest): RecoveryIntent {
-  const { clusterId, source, fork, others, confirmedAt, revision, isFailover, sites, peerUrls, formerPeers } = request;
-  const [parent, ...olderAncestors] = ancestorsAfterRecovery(source, fork, others, confirmedAt).map((ancestor) =>
-    isFailover && ancestor.replacedAt === confirmedAt ? { ...ancestor, isFailover } : ancestor,
+  const { clusterId, source, fork, others, confirmedAt, revision, isFailover, sites, peerUrls, formerPeers } =
+    request;
+  const [parent, ...olderAncestors] = ancestorsAfterRecovery(source, fork, others, confirmedAt).map(
+    (ancestor) =>
+      isFailover && ancestor.replacedAt === confirmedAt ? { ...ancestor, isFailover } : ancestor,
   );
   const ancestors = [{ ...parent!, isInPlace: true, nextRevision: revision }, ...olderAncestors];
   return { lineage: { clusterId, ancestors }, isSource: true, sites, peerUrls, formerPeers };

@@ -43,7 +43,8 @@ export interface Alternative {
 export function reportLosses(chosen: SurveyedCopy, survey: Survey, keepsSide = false): LossReport {
   const copies = mostUpToDateFirst(survey.copies);
   const lost = findLostWrites(chosen, copies);
-  const withoutChosen = (all: readonly SurveyedCopy[]): SurveyedCopy[] => all.filter((copy) => copy !== chosen);
+  const withoutChosen = (all: readonly SurveyedCopy[]): SurveyedCopy[] =>
+    all.filter((copy) => copy !== chosen);
   const addsNothing = (copy: SurveyedCopy): boolean => computeLoss(copy, chosen) === undefined;
   const unseen = [
     ...survey.gaps.filter(({ memberId }) => memberId !== undefined),

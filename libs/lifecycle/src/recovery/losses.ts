@@ -66,5 +66,9 @@ function lossInOneCluster(other: SurveyedCopy, chosen: SurveyedCopy, relation: R
   const isPrefix = chosen.last.term === other.last.term && chosen.mayHaveLongerLog !== true;
   const lastSharedRevision = isPrefix ? chosen.revision : chosen.committed?.revision;
   const isExact = lastSharedRevision === chosen.revision && (chosen.unappliedEntries ?? 0) === 0;
-  return { kind: "acknowledged", fromRevision: lastSharedRevision === undefined ? undefined : lastSharedRevision + 1, isExact };
+  return {
+    kind: "acknowledged",
+    fromRevision: lastSharedRevision === undefined ? undefined : lastSharedRevision + 1,
+    isExact,
+  };
 }

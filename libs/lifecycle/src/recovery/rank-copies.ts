@@ -1,4 +1,10 @@
-import { compareCopies, compareLogEnds, isSameCluster, sortTopologically, supersedes } from "@quorate/lineage";
+import {
+  compareCopies,
+  compareLogEnds,
+  isSameCluster,
+  sortTopologically,
+  supersedes,
+} from "@quorate/lineage";
 import type { SurveyedCopy } from "./survey";
 
 /**
@@ -12,7 +18,8 @@ export function mostUpToDateFirst(copies: readonly SurveyedCopy[]): SurveyedCopy
   const own = copies.find(
     ({ backupCreatedAt, quarantined }) => backupCreatedAt === undefined && quarantined === undefined,
   )?.lineage;
-  const isOwn = ({ lineage }: SurveyedCopy): number => Number(own !== undefined && isSameCluster(lineage, own));
+  const isOwn = ({ lineage }: SurveyedCopy): number =>
+    Number(own !== undefined && isSameCluster(lineage, own));
   const isInUse = ({ quarantined }: SurveyedCopy): number => Number(quarantined === undefined);
   const presorted = copies.toSorted(
     (a, b) =>

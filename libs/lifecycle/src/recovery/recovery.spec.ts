@@ -21,7 +21,12 @@ const recovered = {
   ancestors: [{ clusterId: 1n, fork: { term: 2, index: 10, revision: 10 } }],
 };
 /** A stopped directory, with one letter for the changes of each revision from 2 on. All of them are committed, unless `more` says otherwise. */
-const directory = (name: string, term: number, changes: string, more: Partial<SurveyedCopy> = {}): SurveyedCopy =>
+const directory = (
+  name: string,
+  term: number,
+  changes: string,
+  more: Partial<SurveyedCopy> = {},
+): SurveyedCopy =>
   copy(name, term, changes.length + 1, {
     changes: { fromRevision: 2, hashes: Array.from(changes, (letter) => letter.charCodeAt(0)) },
     committed: { index: changes.length + 1, revision: changes.length + 1 },
@@ -176,7 +181,12 @@ describe("the copies of a cluster", () => {
   });
 
   it("name the copies of which only the end of the log is known", () => {
-    const copies = [directory("m1", 5, "abcd"), copy("m2", 3, 3), directory("m3", 5, "ab"), copy("backup", 2, 2)];
+    const copies = [
+      directory("m1", 5, "abcd"),
+      copy("m2", 3, 3),
+      directory("m3", 5, "ab"),
+      copy("backup", 2, 2),
+    ];
     expect(printed(copies[0]!, { ...left, copies })).toEqual([
       expect.stringMatching(/^Not compared: the writes of m2, backup\. /),
       expect.stringMatching(/loses nothing, unless a disk has gone back in time/),
@@ -245,7 +255,10 @@ describe("data that were quarantined", () => {
       return printed(copies[0]!, { ...left, copies }).filter((line) => line.startsWith("LOST")).length;
     };
     expect([lines({}, unrelated), lines({ lineage: recovered }, {})]).toEqual([0, 0]);
-    expect([lines({ backupCreatedAt: 0 }, unrelated), lines({ backupCreatedAt: 0, lineage: recovered }, {})]).toEqual([1, 0]);
+    expect([
+      lines({ backupCreatedAt: 0 }, unrelated),
+      lines({ backupCreatedAt: 0, lineage: recovered }, {}),
+    ]).toEqual([1, 0]);
     expect([lines({}, {}), lines({}, { lineage: recovered }), lines({ quarantined }, unrelated)]).toEqual([
       1, 1, 1,
     ]);

@@ -81,7 +81,9 @@ function deduplicate(responses: readonly SurveyResponse[]): SurveyResponse[] {
     (response.isRunning === undefined ? response.copy?.directory : undefined) ?? memberIdOf(response);
   return responses
     .toSorted((a, b) => Number(b.copy?.directory !== undefined) - Number(a.copy?.directory !== undefined))
-    .filter((response, index, all) => all.findIndex((other) => dedupKey(other) === dedupKey(response)) === index);
+    .filter(
+      (response, index, all) => all.findIndex((other) => dedupKey(other) === dedupKey(response)) === index,
+    );
 }
 
 /** Numbers the copies that share a name, so that `--use` can choose each. The most up-to-date one keeps the plain name. */

@@ -99,7 +99,8 @@ export function findSignOfLife(survey: Survey): SignOfLife | undefined {
   if (memberWithLeader !== undefined) return { kind: "leader", seenBy: memberWithLeader };
   // Members that wait for the first entry of an earlier recovery can't elect a leader, however many they are.
   const running = survey.running.filter(
-    (id) => !copies.some(({ memberId, lineage, last }) => memberId === id && missingRecoveryEntry(lineage, last)),
+    (id) =>
+      !copies.some(({ memberId, lineage, last }) => memberId === id && missingRecoveryEntry(lineage, last)),
   );
   const voters = majorityAmong(
     [...running, ...gaps.map(({ mayRun, memberId }) => (mayRun ? memberId : undefined))],

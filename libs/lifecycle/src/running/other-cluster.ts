@@ -3,7 +3,8 @@ import type { ForeignCluster } from "../observations";
 import type { Conflict } from "../split-brain";
 
 /** Another cluster that a running member has detected. "ignored-successor" means that a recovery has replaced this cluster's id, but this cluster was restored on purpose. */
-export type DetectedCluster = Conflict | ForeignCluster | { readonly kind: "ignored-successor"; readonly where: string };
+export type DetectedCluster =
+  Conflict | ForeignCluster | { readonly kind: "ignored-successor"; readonly where: string };
 
 /**
  * Whether a member stays ready while it sees another cluster. If both clusters may take writes, it doesn't: a load balancer would spread

@@ -7,7 +7,14 @@ import {
   OWN_LINEAGE,
   runReview,
 } from "../../testing/running-member";
-import { FLAGS, serverInfo, LINEAGE, USED_RECORD, matchesText, withAdvice } from "../../testing/starting-member";
+import {
+  FLAGS,
+  serverInfo,
+  LINEAGE,
+  USED_RECORD,
+  matchesText,
+  withAdvice,
+} from "../../testing/starting-member";
 import type { InitialMemberResponse, PeerLeaderNotice } from "../inputs";
 
 const stranger = (name: string, leader?: bigint) =>
@@ -37,7 +44,8 @@ describe("a running member", () => {
 
   it("reports another cluster on its brokers at once, and as a rival only if that has a leader", () => {
     const other = { isSuccessor: false, isUnrelated: true };
-    const met = (...notices: PeerLeaderNotice[]) => runReview({ responses: { notices }, otherBrokersSeenMs: 0 });
+    const met = (...notices: PeerLeaderNotice[]) =>
+      runReview({ responses: { notices }, otherBrokersSeenMs: 0 });
     expect(met(stranger("m4"))).toMatchObject({
       otherCluster: { ...other, url: "m4", mayBeIdle: true },
       rival: undefined,

@@ -1,7 +1,13 @@
 import { isMajority } from "@quorate/quorum";
 import { stillVacated } from "../addresses";
 import type { PeerLeaderNotice, OtherCluster, ReviewInput, RunningMember, PeerGossip } from "../inputs";
-import { isFreshRestore, observe, findOtherRestores, groupByRestorePoint, type Observations } from "../observations";
+import {
+  isFreshRestore,
+  observe,
+  findOtherRestores,
+  groupByRestorePoint,
+  type Observations,
+} from "../observations";
 import { mayBeClone, vacatedUrls, type RecordChange } from "../record";
 import { isUnusedSinceRecovery, reactAsPredecessor, reactAsSuccessor, type Reaction } from "../split-brain";
 import { refuse, type Refusal } from "../step";
@@ -39,7 +45,11 @@ export function review(input: ReviewInput): Review {
     return { ...effects, otherCluster: thirdCluster ?? (conflict && toOtherCluster(conflict)), urlsToDial };
   }
   // A leader that doesn't list this member never contacts it, so the next start must ask for admission.
-  if (input.record.recovery.state === "following" && !input.ownStatus.hasLeader && observations.peers.hasLeader)
+  if (
+    input.record.recovery.state === "following" &&
+    !input.ownStatus.hasLeader &&
+    observations.peers.hasLeader
+  )
     return { restarts: true };
   if (observations.ignoredSuccessor !== undefined) {
     const rival = toOtherCluster({ kind: "ignored-successor", where: observations.ignoredSuccessor.where });
@@ -61,13 +71,25 @@ export function review(input: ReviewInput): Review {
  *
  * @param lastReview The member's last review.
  */
-export function buildPeerGossip(member: Pick<RunningMember, "writes" | "record">, lastReview: Review): PeerGossip {
+export function buildPeerGossip(
+  member: Pick<RunningMember, "writes" | "record">,
+  lastReview: Review,
+): PeerGossip {
   const { vacated } = member.record.addresses;
-  return { vacated, rival: lastReview.rival, sideReport: lastReview.outgoingReport?.report, isUnused: isUnusedSinceRecovery(member) };
+  return {
+    vacated,
+    rival: lastReview.rival,
+    sideReport: lastReview.outgoingReport?.report,
+    isUnused: isUnusedSinceRecovery(member),
+  };
 }
 
-function reportForeignClusters({ onSameBrokers, onOtherBrokers, peers }: Observations, otherBrokersSeenMs: number): Review {
-  const foreign = onSameBrokers ?? (otherBrokersSeenMs >= OTHER_BROKERS_GRACE_MS ? onOtherBrokers : undefined);
+function reportForeignClusters(
+  { onSameBrokers, onOtherBrokers, peers }: Observations,
+  otherBrokersSeenMs: number,
+): Review {
+  const foreign =
+    onSameBrokers ?? (otherBrokersSeenMs >= OTHER_BROKERS_GRACE_MS ? onOtherBrokers : undefined);
   const report = foreign && toOtherCluster(foreign);
   const rival = foreign === undefined || staysReady(foreign) ? undefined : report;
   // The other cluster dials only the addresses that it knows. So a member that has joined later learns of it only from its peers.

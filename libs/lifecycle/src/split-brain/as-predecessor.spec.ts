@@ -18,7 +18,10 @@ describe("a running member of a predecessor", () => {
   const writes = { writtenAfter: REPLACED_AT + 1, isUnused: false, lacksEntry: () => false };
 
   it("restarts to read its log, and lets that start find the successor", () => {
-    expect(effectsOf(reviewInCluster(OLD_LINEAGE, { responses: heard }))).toEqual({ changes: [], restarts: true });
+    expect(effectsOf(reviewInCluster(OLD_LINEAGE, { responses: heard }))).toEqual({
+      changes: [],
+      restarts: true,
+    });
     expect(effectsOf(reviewInCluster(OLD_LINEAGE, { responses: heard, record: ACTIVE_RECORD }))).toEqual({
       changes: [{ kind: "set-addresses", addresses: { formerPeers: ["http://m2"] } }],
       restarts: true,
@@ -45,7 +48,9 @@ describe("a running member of a predecessor", () => {
   });
 
   it("stops serving once the successor is in use, and no longer ranks above it", () => {
-    const review = reviewInCluster(OUTLIVING_LINEAGE, { responses: { ...heard, sideReports: [sideReport("used")] } });
+    const review = reviewInCluster(OUTLIVING_LINEAGE, {
+      responses: { ...heard, sideReports: [sideReport("used")] },
+    });
     expect(effectsOf(review)).toEqual({
       changes: [{ kind: "fence", own: OUTLIVING_LINEAGE, otherSide: FENCED.otherSide }],
       restarts: true,
@@ -61,7 +66,9 @@ describe("a running member of a predecessor", () => {
     const notices: PeerLeaderNotice[] = [
       { sender: 2n, name: "m2", term: 1, leader: 1n, sideReport: sideReport("fenced") },
     ];
-    expect(recordAfter(reviewInCluster(OLD_LINEAGE, { responses: { notices } }), USED_RECORD).splitBrain.state).toBe("fenced");
+    expect(
+      recordAfter(reviewInCluster(OLD_LINEAGE, { responses: { notices } }), USED_RECORD).splitBrain.state,
+    ).toBe("fenced");
     expect(reviewInCluster(OLD_LINEAGE, { record: { ...USED_RECORD, splitBrain: FENCED } })).toMatchObject({
       otherCluster: { split: "held" },
       outgoingReport: { report: sideReport("fenced") },
@@ -70,12 +77,16 @@ describe("a running member of a predecessor", () => {
 
   it("notes where the other side's revisions begin, which the report of a peer doesn't say", () => {
     const record = { ...USED_RECORD, splitBrain: { ...FENCED, otherSide: SUCCESSOR_RECOVERY_ID } };
-    expect(recordAfter(reviewInCluster(OLD_LINEAGE, { responses: heard, record }), record).splitBrain).toEqual(FENCED);
+    expect(
+      recordAfter(reviewInCluster(OLD_LINEAGE, { responses: heard, record }), record).splitBrain,
+    ).toEqual(FENCED);
   });
 
   it("is fenced by a successor without a revision if it has a leader", () => {
     const serverInfos = [successorServerInfo({ ...NEW_LINEAGE, ancestors: [{ clusterId: 8n, mark: 5 }] })];
-    expect(recordAfter(reviewInCluster(OLD_LINEAGE, { responses: { serverInfos } }), USED_RECORD).splitBrain.state).toBe("fenced");
+    expect(
+      recordAfter(reviewInCluster(OLD_LINEAGE, { responses: { serverInfos } }), USED_RECORD).splitBrain.state,
+    ).toBe("fenced");
     expect(effectsOf(reviewInCluster(OLD_LINEAGE, { responses: { serverInfos } }, false))).toEqual({
       changes: [],
       restarts: true,

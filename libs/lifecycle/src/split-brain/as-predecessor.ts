@@ -42,7 +42,9 @@ function judgeNewRecovery(member: RunningMember, successor: Successor): Reaction
   const { lossConfirmedUntil, fork } = successor;
   // Without the time of the recovery intent, a leader is the only sign of later writes.
   const hasKeptServing =
-    lossConfirmedUntil === undefined ? own.hasLeader : !writes.isUnused && writes.writtenAfter > lossConfirmedUntil;
+    lossConfirmedUntil === undefined
+      ? own.hasLeader
+      : !writes.isUnused && writes.writtenAfter > lossConfirmedUntil;
   if (!hasKeptServing) return deferToNextStart(member, successor);
   const verdict = outliveOrFence(successor, false, fork !== undefined && writes.lacksEntry(fork));
   const changes = [verdictToChange(verdict, member.lineage, successor)];
@@ -72,7 +74,10 @@ function keepServing(member: RunningMember, observations: Observations, successo
   );
   if (isUsed) return { changes: [verdictToChange("fence", member.lineage, successor)], restarts: true };
   const state = member.ownStatus.hasLeader ? "outlived" : "leaderless";
-  return { conflict: outlivingConflict(member, successor), outgoingReport: reportToSuccessor(member, observations, state, successor.recovery) };
+  return {
+    conflict: outlivingConflict(member, successor),
+    outgoingReport: reportToSuccessor(member, observations, state, successor.recovery),
+  };
 }
 
 function stayFenced(member: RunningMember, observations: Observations, otherSide: OtherSide): Reaction {

@@ -1,5 +1,11 @@
 import { withLossConfirmed } from "@quorate/lineage";
-import { NEW_LINEAGE, REPLACED_ANCESTOR, reviewInCluster, SERVING, sideReport } from "../../testing/recovered-cluster";
+import {
+  NEW_LINEAGE,
+  REPLACED_ANCESTOR,
+  reviewInCluster,
+  SERVING,
+  sideReport,
+} from "../../testing/recovered-cluster";
 import { effectsOf, recordAfter } from "../../testing/running-member";
 import { FLAGS, serverInfo, USED_RECORD } from "../../testing/starting-member";
 import type { PeerLeaderNotice, SideReport } from "../inputs";
@@ -35,10 +41,15 @@ describe("a running member of a successor", () => {
 
   it("tells only its peers that it stays, if it is unused and the other side is fenced", () => {
     const heard = hearing("fenced");
-    expect(reviewInCluster(NEW_LINEAGE, { ...unused, responses: heard }).outgoingReport).toEqual({ report: sideReport("used"), urls: [] });
+    expect(reviewInCluster(NEW_LINEAGE, { ...unused, responses: heard }).outgoingReport).toEqual({
+      report: sideReport("used"),
+      urls: [],
+    });
     // On shared brokers the other side would read the notice too.
     const flags = { ...FLAGS, hasOwnBroker: false };
-    expect(reviewInCluster(NEW_LINEAGE, { ...unused, responses: heard, flags }).outgoingReport).toBeUndefined();
+    expect(
+      reviewInCluster(NEW_LINEAGE, { ...unused, responses: heard, flags }).outgoingReport,
+    ).toBeUndefined();
   });
 
   it.each([
@@ -47,7 +58,9 @@ describe("a running member of a successor", () => {
     ["an earlier predecessor", { url: "http://m9" }, { split: "serving", mayBeIdle: true }],
   ])("reports only an unrelated cluster before the split brain, if a peer meets %s", (_, met, reported) => {
     const rival = { ...met, isSuccessor: false };
-    const notices: PeerLeaderNotice[] = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: NEW_LINEAGE, rival }];
+    const notices: PeerLeaderNotice[] = [
+      { sender: 2n, name: "m2", term: 1, leader: 1n, lineage: NEW_LINEAGE, rival },
+    ];
     expect(reviewInCluster(NEW_LINEAGE, { responses: { ...hearing("fenced"), notices } })).toMatchObject({
       otherCluster: reported,
       outgoingReport: { report: sideReport("used") },
@@ -55,7 +68,9 @@ describe("a running member of a successor", () => {
   });
 
   it("serves on and says so if it or a peer has a write", () => {
-    const notices: PeerLeaderNotice[] = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: NEW_LINEAGE }];
+    const notices: PeerLeaderNotice[] = [
+      { sender: 2n, name: "m2", term: 1, leader: 1n, lineage: NEW_LINEAGE },
+    ];
     for (const facts of [
       { responses: hearing("outlived") },
       { ...unused, responses: { ...hearing("outlived"), notices } },

@@ -30,14 +30,23 @@ export function isUnusedSinceRecovery({ writes, record }: Pick<RunningMember, "w
 }
 
 /** Returns the current report of a predecessor. A report about an earlier recovery intent is out of date: `quorate recover --keep` has given those writes up since. */
-function findPredecessor({ lineage }: RunningMember, { reports }: Observations): ReceivedSideReport | undefined {
+function findPredecessor(
+  { lineage }: RunningMember,
+  { reports }: Observations,
+): ReceivedSideReport | undefined {
   if (lineage.ancestors.length === 0) return undefined;
-  const current = reports.filter((report) => report.state !== "used" && report.orderedAt >= recoveryConfirmedAt(lineage));
+  const current = reports.filter(
+    (report) => report.state !== "used" && report.orderedAt >= recoveryConfirmedAt(lineage),
+  );
   return current.find(({ state }) => state === "outlived") ?? current[0];
 }
 
 /** Returns the report "used", which fences the predecessor. It also tells peers that have joined later, and get no report from the predecessor, that they may stay ready. */
-function reportToPredecessor({ lineage }: RunningMember, predecessor: ReceivedSideReport, isUnused: boolean): Reaction["outgoingReport"] {
+function reportToPredecessor(
+  { lineage }: RunningMember,
+  predecessor: ReceivedSideReport,
+  isUnused: boolean,
+): Reaction["outgoingReport"] {
   const report = { state: "used", from: lineage.clusterId, about: predecessor.from, orderedAt: 0 } as const;
   if (!isUnused) return { report, urls: predecessor.urls };
   // An unused cluster must not fence its predecessor. So it puts the response only into its leader notices, for its peers. Even that is left

@@ -30,7 +30,9 @@ describe("a member of a replaced cluster", () => {
   const late = { ...dataUpTo(12), lastSawLeaderAt: REPLACED_AT + 1, lastWriteAt: REPLACED_AT + 1 };
 
   it("measures its data before it gives way", () => {
-    expect(decideNext({}, {}, { serverInfos, ownData: undefined })).toEqual(queryStep("ownData", { fork: FORK }));
+    expect(decideNext({}, {}, { serverInfos, ownData: undefined })).toEqual(
+      queryStep("ownData", { fork: FORK }),
+    );
   });
 
   it.each([
@@ -39,7 +41,9 @@ describe("a member of a replaced cluster", () => {
   ])(
     "gives way to a recovered cluster, and notes what its log up to %i has beyond the fork",
     (index, extraWrites) => {
-      expect(decideNext({}, {}, { serverInfos: [successorWithMark(5)], ownData: dataUpTo(index) })).toMatchObject({
+      expect(
+        decideNext({}, {}, { serverInfos: [successorWithMark(5)], ownData: dataUpTo(index) }),
+      ).toMatchObject({
         kind: "write",
         record: { retirement: { state: "replaced", extraWrites }, addresses: { rejoin: ["http://m2"] } },
       });
@@ -88,14 +92,13 @@ describe("a member of a replaced cluster", () => {
 
   it("gives way with later writes if its data are retired, and keeps the first note of them", () => {
     const extraWrites = { fromRevision: 3, toRevision: 8 };
-    expect(decideNext({}, retiredDirectory("diverged", { extraWrites }), { serverInfos, ownData: late })).toHaveProperty(
-      "record.retirement",
-      {
-        state: "replaced",
-        clusterId: 8n,
-        extraWrites,
-      },
-    );
+    expect(
+      decideNext({}, retiredDirectory("diverged", { extraWrites }), { serverInfos, ownData: late }),
+    ).toHaveProperty("record.retirement", {
+      state: "replaced",
+      clusterId: 8n,
+      extraWrites,
+    });
   });
 
   it("keeps the writes that it has taken on older disks since the recovery, or reports them", () => {
@@ -112,7 +115,10 @@ describe("a member of a replaced cluster", () => {
 
   it("gives way if the successor has all its entries, whatever the clocks say", () => {
     const ownData = { ...dataUpTo(10), lastSawLeaderAt: REPLACED_AT + 1, revision: 8 };
-    expect(decideNext({}, {}, { serverInfos, ownData })).toHaveProperty("record.retirement.state", "replaced");
+    expect(decideNext({}, {}, { serverInfos, ownData })).toHaveProperty(
+      "record.retirement.state",
+      "replaced",
+    );
   });
 });
 
@@ -154,7 +160,8 @@ describe("a starting member of a predecessor", () => {
   it("gives up the writes that --keep has confirmed, and stays fenced for later ones", () => {
     const kept = withLossConfirmed(NEW_LINEAGE, REPLACED_ANCESTOR, 9000);
     const until = 9000 + KEEP_GRACE_MS;
-    const after = (wroteAt: number, splitBrain = FENCED) => met({ ...late, lastWriteAt: wroteAt }, { splitBrain }, kept);
+    const after = (wroteAt: number, splitBrain = FENCED) =>
+      met({ ...late, lastWriteAt: wroteAt }, { splitBrain }, kept);
     expect(after(until)).toHaveProperty("record.retirement.state", "replaced");
     const splitBrain = { ...FENCED, otherSide: { ...FENCED.otherSide, orderedAt: until } };
     expect(after(until + 1)).toHaveProperty("record.splitBrain", splitBrain);
@@ -196,7 +203,9 @@ describe("a starting member of a successor that is outlived", () => {
   const identity = { ...IDENTITY, clusterId: 9n };
   const cancellation = { state: "checking", predecessorUrls: ["http://m3"] } as const;
   const started = (isUnused: boolean) =>
-    decideNext({}, usedDirectoryWith({ identity, lineage: NEW_LINEAGE, cancellation }), { ownData: { ...dataUpTo(12), isUnused } });
+    decideNext({}, usedDirectoryWith({ identity, lineage: NEW_LINEAGE, cancellation }), {
+      ownData: { ...dataUpTo(12), isUnused },
+    });
 
   it("goes back if its data show no write", () => {
     expect(started(true)).toMatchObject({

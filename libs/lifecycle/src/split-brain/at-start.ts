@@ -49,7 +49,12 @@ export function checkSuccessorAtStart(input: StartInput, identity: Identity): St
       // A failover keeps its members listed. But the operator may have removed the voters of the lost site since.
       const mayBeUnlisted = !successor.isFailover || data!.isLearner !== true || undefined;
       return write(
-        withRecoveryIntent(record, { lineage: successor.lineage, isSource: false, formerPeers, mayBeUnlisted }),
+        withRecoveryIntent(record, {
+          lineage: successor.lineage,
+          isSource: false,
+          formerPeers,
+          mayBeUnlisted,
+        }),
       );
     }
     case "retire":
@@ -94,7 +99,11 @@ function retire(
 }
 
 /** Returns the writes that the data may have, and the successor lacks. */
-function findExtraWrites(successor: Successor, own: Lineage, data: QueryResponses["ownData"]): ExtraWrites | undefined {
+function findExtraWrites(
+  successor: Successor,
+  own: Lineage,
+  data: QueryResponses["ownData"],
+): ExtraWrites | undefined {
   if (data === "unreadable" || mayBeRolledBack(data, successor)) return describeExtraWrites(data);
   const { fork } = successor;
   const isDiverged = compareWithCluster({ lineage: own, ...data }, successor.lineage) === "diverged";

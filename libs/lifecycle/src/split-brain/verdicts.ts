@@ -80,7 +80,11 @@ export function hasJudged(record: MemberRecord, own: Lineage, successor: Success
   return hasOutlived(otherSide === undefined ? own : { outlived: [otherSide] }, successor.lineage);
 }
 
-export function verdictToChange(verdict: "outlive" | "fence", own: Lineage, { recovery }: Successor): RecordChange {
+export function verdictToChange(
+  verdict: "outlive" | "fence",
+  own: Lineage,
+  { recovery }: Successor,
+): RecordChange {
   return verdict === "fence"
     ? { kind: "fence", own, otherSide: recovery }
     : { kind: "outlive", own, recovery: { clusterId: recovery.clusterId, orderedAt: recovery.orderedAt } };

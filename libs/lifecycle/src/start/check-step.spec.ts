@@ -1,4 +1,11 @@
-import { CORRUPTION, createStartInput, IDENTITY, LINEAGE, retiredDirectory, USED_RECORD } from "../../testing/starting-member";
+import {
+  CORRUPTION,
+  createStartInput,
+  IDENTITY,
+  LINEAGE,
+  retiredDirectory,
+  USED_RECORD,
+} from "../../testing/starting-member";
 import type { DiskState } from "../inputs";
 import type { Step } from "../step";
 import { checkStep } from "./check-step";

@@ -25,7 +25,10 @@ export function checkStep(input: StartInput, step: Step): void {
     );
 }
 
-function checkRun({ contents, record, corruption }: StartInput["directory"], { identity, lineage, data }: Run): void {
+function checkRun(
+  { contents, record, corruption }: StartInput["directory"],
+  { identity, lineage, data }: Run,
+): void {
   invariant(corruption === undefined, "a member with corrupt data never runs");
   invariant(lineage.clusterId === identity.clusterId, "a member runs with the lineage of its own cluster");
   invariant((data === "create") !== (contents === "member"), "data are created exactly if there are none", {

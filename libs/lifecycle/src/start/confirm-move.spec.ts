@@ -1,4 +1,13 @@
-import { nextStepWithAdvice, IDENTITY, memberListWith, listedMember, decideNext, OFFLINE, successorWithMark, usedDirectoryWith } from "../../testing/starting-member";
+import {
+  nextStepWithAdvice,
+  IDENTITY,
+  memberListWith,
+  listedMember,
+  decideNext,
+  OFFLINE,
+  successorWithMark,
+  usedDirectoryWith,
+} from "../../testing/starting-member";
 import type { Addresses } from "../record";
 
 const MOVED: Addresses = { own: ["http://old"], vacated: [{ memberId: 1n, url: "http://old" }] };
@@ -14,7 +23,9 @@ describe("data at a new peer URL", () => {
   it("start if the cluster's member list has got it while they were down", () => {
     const voters = [{ name: "m1", peerUrls: ["http://old"] }];
     expect(decideNext({}, DIRECTORY, { voters }, OFFLINE).kind).toBe("connect");
-    expect(decideNext({}, DIRECTORY, { members: memberListWith(listedMember(1n, "m1", true)) })).toMatchObject(CONFIRMED);
+    expect(
+      decideNext({}, DIRECTORY, { members: memberListWith(listedMember(1n, "m1", true)) }),
+    ).toMatchObject(CONFIRMED);
   });
 
   it("start if --moved-from names their last address, and not an earlier one", () => {
@@ -24,7 +35,10 @@ describe("data at a new peer URL", () => {
 
   it.each([
     ["has the old address", memberListWith(listedMember(1n, "old", true))],
-    ["has the address for another member", memberListWith(listedMember(1n, "old", true), listedMember(5n, "m1", false))],
+    [
+      "has the address for another member",
+      memberListWith(listedMember(1n, "old", true), listedMember(5n, "m1", false)),
+    ],
     ["is that of another cluster", { ...memberListWith(listedMember(1n, "m1", true)), clusterId: 6n }],
   ])("are refused with both ways on, if the member list %s", (_, members) => {
     expect(nextStepWithAdvice({}, DIRECTORY, { members })).toMatchObject({
@@ -56,6 +70,8 @@ describe("data at a new peer URL", () => {
 
   it("need one if they are alone, but still watch former members", () => {
     const addresses = { ...MOVED, formerPeers: ["http://m2"] };
-    expect(decideNext({}, usedDirectoryWith({ addresses, identity: { ...IDENTITY, peers: [] } })).kind).toBe("refuse");
+    expect(decideNext({}, usedDirectoryWith({ addresses, identity: { ...IDENTITY, peers: [] } })).kind).toBe(
+      "refuse",
+    );
   });
 });

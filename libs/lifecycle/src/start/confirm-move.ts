@@ -24,7 +24,10 @@ export function confirmMove(input: StartInput, identity: Identity): Step | undef
   const from = abandonedPeerUrls(input, identity);
   const isListed = ({ peerUrls }: { readonly peerUrls: readonly string[] }): boolean =>
     haveCommonAddress(peerUrls, flags.peerUrls);
-  const confirmStep = write(withAddresses(directory.record, { own: flags.peerUrls }), { kind: "moved", from });
+  const confirmStep = write(withAddresses(directory.record, { own: flags.peerUrls }), {
+    kind: "moved",
+    from,
+  });
   if (flags.movedFrom !== undefined && haveCommonAddress(from, [flags.movedFrom])) return confirmStep;
 
   // If several members move at once, the cluster has no leader to ask. Their own data have the updated list.
@@ -51,7 +54,8 @@ export function confirmMove(input: StartInput, identity: Identity): Step | undef
 function needsConfirmation(input: StartInput, identity: Identity): boolean {
   const { record } = input.directory;
   const formerUrls = lastListenedUrls(input);
-  if (abandonedPeerUrls(input, identity).length === 0 || haveCommonAddress(formerUrls, input.flags.peerUrls)) return false;
+  if (abandonedPeerUrls(input, identity).length === 0 || haveCommonAddress(formerUrls, input.flags.peerUrls))
+    return false;
   // The clone of a member that knows no other member can't collide with anybody.
   const ownUrls = [...formerUrls, ...vacatedUrls(record.addresses)];
   return watchedUrls({ record, members: [] }).some((url) => !ownUrls.includes(url));

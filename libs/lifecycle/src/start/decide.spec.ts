@@ -1,5 +1,12 @@
 import { FOLLOWER_INTENT } from "../../testing/recovered-cluster";
-import { nextStepWithAdvice, CORRUPTION, decideNext, RAFT_NODE, USED_RECORD, matchesText } from "../../testing/starting-member";
+import {
+  nextStepWithAdvice,
+  CORRUPTION,
+  decideNext,
+  RAFT_NODE,
+  USED_RECORD,
+  matchesText,
+} from "../../testing/starting-member";
 import { recordAfterRecovery } from "../recovery";
 
 it.each([
@@ -27,7 +34,10 @@ describe("a member with data", () => {
 
   it("warns as a raft-node that has followed a failover, and still has --force-new-cluster", () => {
     expect(
-      nextStepWithAdvice({ ...RAFT_NODE, forceNewCluster: true }, { record: recordAfterRecovery(USED_RECORD, FOLLOWER_INTENT) }),
+      nextStepWithAdvice(
+        { ...RAFT_NODE, forceNewCluster: true },
+        { record: recordAfterRecovery(USED_RECORD, FOLLOWER_INTENT) },
+      ),
     ).toMatchObject({
       data: "open",
       warnings: [{ kind: "force-ignored", because: "recovered" }],

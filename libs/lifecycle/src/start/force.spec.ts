@@ -76,7 +76,9 @@ describe("--force-new-cluster", () => {
 
   it("works again only with a token that is new", () => {
     for (const givenCluster of [undefined, "t", "c"])
-      expect(nextStepWithAdvice({ ...force, explicitCluster: givenCluster }, forcedTo(8n, "t"))).toMatchObject({
+      expect(
+        nextStepWithAdvice({ ...force, explicitCluster: givenCluster }, forcedTo(8n, "t")),
+      ).toMatchObject({
         ...{ data: "open", identity: { forced: { clusterId: 8n, token: givenCluster } } },
         warnings: expect.arrayContaining([{ kind: "force-ignored", because: "repeated" }]),
         texts: expect.arrayContaining([expect.stringMatching(/the last start had it/)]),
@@ -112,7 +114,9 @@ describe("--force-new-cluster on a raft-node", () => {
       isSeparateNode: true,
       explicitIds: { memberId: 1n, clusterId: 30n },
     };
-    expect(decideNext(flags, { anchor: { memberId: 1n, clusterId: 30n } })).not.toHaveProperty("lineage.mark");
+    expect(decideNext(flags, { anchor: { memberId: 1n, clusterId: 30n } })).not.toHaveProperty(
+      "lineage.mark",
+    );
     expect(decideNext(flags, { anchor: { memberId: 1n, clusterId: 8n } })).toHaveProperty(
       "lineage.mark",
       expect.any(Number),
@@ -149,7 +153,10 @@ describe("--force-new-cluster on a raft-node", () => {
 
   it("doesn't keep it from following a failover", () => {
     expect(
-      decideNext({ ...RAFT_NODE, forceNewCluster: true }, { record: { ...USED_RECORD, notedSuccessor: AFTER_FAILOVER } }),
+      decideNext(
+        { ...RAFT_NODE, forceNewCluster: true },
+        { record: { ...USED_RECORD, notedSuccessor: AFTER_FAILOVER } },
+      ),
     ).toMatchObject({ record: { recovery: { state: "applying", order: FOLLOWER_INTENT } } });
   });
 });

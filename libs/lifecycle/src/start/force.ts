@@ -12,7 +12,8 @@ import { ask, refuse, write, type Step } from "../step";
  */
 export function decideForceNewCluster(input: StartInput, identity: Identity): Step | undefined {
   const { flags, directory } = input;
-  if (!flags.forceNewCluster || directory.contents !== "member" || isLeftOver(input, identity)) return undefined;
+  if (!flags.forceNewCluster || directory.contents !== "member" || isLeftOver(input, identity))
+    return undefined;
   if (directory.corruption !== undefined)
     return refuse({ kind: "force-needs-whole-data", explanation: directory.corruption.explanation });
   if (flags.explicitIds !== undefined) return forceToExplicitId(input, identity);
@@ -45,7 +46,9 @@ function pendingClusterId({ forced, clusterId }: Identity): bigint | undefined {
 function isLeftOver({ flags, directory: { record } }: StartInput, identity: Identity): boolean {
   const { forced, clusterId, cluster } = identity;
   if (flags.explicitIds === undefined)
-    return forced?.clusterId === clusterId && [undefined, forced.token, cluster].includes(flags.explicitCluster);
+    return (
+      forced?.clusterId === clusterId && [undefined, forced.token, cluster].includes(flags.explicitCluster)
+    );
   // The flags name the new cluster. If the data were retired there, or a recovery has replaced it, they have been forced before.
   const { notedSuccessor } = record;
   const isReplaced = notedSuccessor !== undefined && findAncestor(notedSuccessor, identity) !== undefined;

@@ -52,7 +52,9 @@ describe("a raft-node with data, and no ids in its flags", () => {
   it("finishes an interrupted --force-new-cluster with the flag, and goes by the log without it", () => {
     const identity = { ...IDENTITY, forced: { clusterId: 20n, token: "c" }, cluster: "former" };
     const directory = { anchor: { memberId: 1n, clusterId: 20n }, record: { ...USED_RECORD, identity } };
-    expect(decideNext({ ...NODE_WITHOUT_IDS, forceNewCluster: true }, directory)).toMatchObject({ data: "force" });
+    expect(decideNext({ ...NODE_WITHOUT_IDS, forceNewCluster: true }, directory)).toMatchObject({
+      data: "force",
+    });
     expect(decideNext(NODE_WITHOUT_IDS, directory)).toMatchObject(queryStep("log"));
   });
 

@@ -21,7 +21,8 @@ export function adoptIdsFromLog(input: StartInput): Step | undefined {
   const { log } = input.responses;
   const { anchor, record, contents, corruption } = directory;
   const anchorIds = anchor && { ...anchor, cluster: flags.cluster };
-  if (!flags.isSeparateNode || flags.explicitIds !== undefined || isInRecord(anchorIds, input)) return undefined;
+  if (!flags.isSeparateNode || flags.explicitIds !== undefined || isInRecord(anchorIds, input))
+    return undefined;
   if (log === undefined && contents === "member" && corruption?.part !== "log") return ask({ about: "log" });
   const owner = typeof log === "object" ? log : anchorIds;
   if (owner === undefined || isInRecord(owner, input)) return undefined;

@@ -37,9 +37,11 @@ describe("a start on the data of etcd", () => {
   });
 
   it("talks to nobody if it is forced", () => {
-    expect(decideNext({ forceNewCluster: true, explicitCluster: "c" }, directory, {}, OFFLINE)).toMatchObject({
-      identity: { ...identity, cluster: "c", forced: { clusterId: 21n, token: "c" } },
-    });
+    expect(decideNext({ forceNewCluster: true, explicitCluster: "c" }, directory, {}, OFFLINE)).toMatchObject(
+      {
+        identity: { ...identity, cluster: "c", forced: { clusterId: 21n, token: "c" } },
+      },
+    );
   });
 });
 
@@ -51,13 +53,23 @@ describe("a member that has just taken over from etcd", () => {
     );
     expect(decideNext({}, {}, {}, done).kind).toBe("run");
     expect(
-      decideNext({}, usedDirectoryWith({ etcdRestore: { revivedClusterId: 8n } }), { serverInfos: [successorWithMark(5)] }, done).kind,
+      decideNext(
+        {},
+        usedDirectoryWith({ etcdRestore: { revivedClusterId: 8n } }),
+        { serverInfos: [successorWithMark(5)] },
+        done,
+      ).kind,
     ).toBe("run");
     expect(decideNext({ hasOwnBroker: false }, {}, { serverInfos: undefined }, done).kind).toBe("run");
   });
 
   it("keeps its data if a recovery has replaced their cluster id", () => {
-    const step = decideNext({}, {}, { serverInfos: [successorWithMark(ANY_MARK)] }, { takeover: { kind: "done" } });
+    const step = decideNext(
+      {},
+      {},
+      { serverInfos: [successorWithMark(ANY_MARK)] },
+      { takeover: { kind: "done" } },
+    );
     expect(step).toMatchObject({ kind: "write", record: { etcdRestore: { revivedClusterId: 8n } } });
   });
 });

@@ -18,7 +18,9 @@ import { recordAfterRecovery } from "../recovery";
 
 describe("a start with sound data", () => {
   it("connects to the known peers, and runs without a warning", () => {
-    expect(decideNext({}, usedDirectoryWith({ addresses: { formerPeers: ["http://m3"] } }), {}, OFFLINE)).toEqual({
+    expect(
+      decideNext({}, usedDirectoryWith({ addresses: { formerPeers: ["http://m3"] } }), {}, OFFLINE),
+    ).toEqual({
       kind: "connect",
       network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: ["http://m2", "http://m3"] },
     });
@@ -41,7 +43,9 @@ describe("a start with sound data", () => {
     });
     const addresses = { own: ["http://old"], vacated: [{ memberId: 1n, url: "http://old" }] };
     const identity = { ...IDENTITY, peers: [] };
-    expect(nextStepWithAdvice({ explicitCluster: "d" }, usedDirectoryWith({ addresses, identity }))).toMatchObject({
+    expect(
+      nextStepWithAdvice({ explicitCluster: "d" }, usedDirectoryWith({ addresses, identity })),
+    ).toMatchObject({
       warnings: [
         { kind: "moved", from: ["http://old"] },
         { ...ignored, hasMoved: true },
@@ -116,7 +120,9 @@ describe("healing", () => {
     const emptied = { contents: "empty", record: { ...NO_RECORD, identity: IDENTITY } } as const;
     expect(decideNext({ autoHeal: true }, emptied)).toMatchObject(STORES_NEW_ID);
     expect(decideNext({ autoHeal: true }, emptied, {}, OFFLINE).kind).toBe("connect");
-    expect(decideNext({ autoHeal: true }, emptyDirectoryWith({ identity: { ...IDENTITY, peers: [] } })).kind).toBe("refuse");
+    expect(
+      decideNext({ autoHeal: true }, emptyDirectoryWith({ identity: { ...IDENTITY, peers: [] } })).kind,
+    ).toBe("refuse");
     expect(decideNext({}, { ...emptied, hasQuarantined: true }).kind).toBe("write");
   });
 });

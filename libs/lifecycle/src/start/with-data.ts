@@ -58,7 +58,9 @@ function refuseClone(input: StartInput, identity: Identity): Step | undefined {
   if (input.flags.name !== name || peers.length === 0) return undefined;
   const originalUrl = findRunningOriginal(input, identity);
   if (typeof originalUrl === "object") return ask(originalUrl);
-  return originalUrl === undefined ? undefined : refuse({ kind: "clone-of-running-member", name, url: originalUrl });
+  return originalUrl === undefined
+    ? undefined
+    : refuse({ kind: "clone-of-running-member", name, url: originalUrl });
 }
 
 function writeMove(input: StartInput, identity: Identity): Step | undefined {
@@ -73,7 +75,11 @@ function confirmMembership(input: StartInput, identity: Identity): Step | undefi
   const connection = connectAsMember(input, identity);
   if (connection !== undefined) return connection;
   const { memberId: id, clusterId, peers } = identity;
-  const outcome = requestAdmission(input, "admission", { id, clusterId, requestedRole: chooseRequestedRole(input) });
+  const outcome = requestAdmission(input, "admission", {
+    id,
+    clusterId,
+    requestedRole: chooseRequestedRole(input),
+  });
   switch (outcome.kind) {
     case "granted":
       return write({ ...record, recovery: NONE });
@@ -86,7 +92,8 @@ function confirmMembership(input: StartInput, identity: Identity): Step | undefi
     case "pending": {
       // The source may be lost for good. Only a running member shows its data to the next recovery, and meets that one's cluster. So
       // without a leader the member runs after a while, and `review` restarts it once there is one.
-      const hasLeader = findLeader(input.responses.notices ?? [], lineageOf(record, clusterId)).kind === "leader";
+      const hasLeader =
+        findLeader(input.responses.notices ?? [], lineageOf(record, clusterId)).kind === "leader";
       const givesUp = outcome.step.kind === "wait" && !hasLeader && input.elapsedMs >= SOURCE_WAIT_MS;
       return givesUp ? undefined : outcome.step;
     }

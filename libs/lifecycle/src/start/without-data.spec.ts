@@ -21,7 +21,9 @@ describe("a first start", () => {
     ["an added member", { whenEmpty: "added" }, false],
     ["a member with --join", { mustJoin: true }, false],
   ])("refuses --force-new-cluster for %s: %p", (_, flags, isRefused) => {
-    expect(decideNext({ ...flags, forceNewCluster: true }, EMPTY_DIRECTORY).kind === "refuse").toBe(isRefused);
+    expect(decideNext({ ...flags, forceNewCluster: true }, EMPTY_DIRECTORY).kind === "refuse").toBe(
+      isRefused,
+    );
   });
 
   it.each<[string, Partial<Flags>, boolean]>([
@@ -30,7 +32,9 @@ describe("a first start", () => {
     ["an added member", { whenEmpty: "added" }, true],
     ["a member with --join", { whenEmpty: "added", mustJoin: true }, false],
   ])("refuses a directory with other files for %s: %p", (_, flags, isRefused) => {
-    expect(decideNext(flags, { ...EMPTY_DIRECTORY, contents: "other-files" }).kind === "refuse").toBe(isRefused);
+    expect(decideNext(flags, { ...EMPTY_DIRECTORY, contents: "other-files" }).kind === "refuse").toBe(
+      isRefused,
+    );
   });
 
   it("refuses another token only for an initial member whose id depends on it", () => {
@@ -39,8 +43,12 @@ describe("a first start", () => {
       reason: { kind: "other-cluster-name", stored: "d" },
       ...matchesText(/of the cluster d, not of c/),
     });
-    expect(decideNext({}, emptyDirectoryWith({ identity: { ...identity, cluster: "c" } })).kind).toBe("write");
-    expect(decideNext({}, emptyDirectoryWith({ identity: { ...identity, origin: "joined" } })).kind).toBe("wait");
+    expect(decideNext({}, emptyDirectoryWith({ identity: { ...identity, cluster: "c" } })).kind).toBe(
+      "write",
+    );
+    expect(decideNext({}, emptyDirectoryWith({ identity: { ...identity, origin: "joined" } })).kind).toBe(
+      "wait",
+    );
     expect(decideNext(RAFT_NODE, emptyDirectoryWith({ identity })).kind).toBe("write");
   });
 
@@ -54,10 +62,15 @@ describe("a first start", () => {
     expect(decideNext(existing, { ...UNUSED_DIRECTORY, hasQuarantined: true })).toMatchObject(STORES_NEW_ID);
     expect(decideNext(existing, EMPTY_DIRECTORY)).toHaveProperty("record.agreement");
     expect(decideNext(healing, UNUSED_DIRECTORY)).toMatchObject(STORES_NEW_ID);
-    expect(decideNext(healing, emptyDirectoryWith({ agreement: AGREEMENT }))).toHaveProperty("record.identity.memberId", 1n);
+    expect(decideNext(healing, emptyDirectoryWith({ agreement: AGREEMENT }))).toHaveProperty(
+      "record.identity.memberId",
+      1n,
+    );
     const identity = { ...IDENTITY, hasRun: false, origin: "joined" } as const;
     expect(decideNext(healing, emptyDirectoryWith({ identity }))).toMatchObject(joinStep(1n));
-    expect(decideNext(healing, emptyDirectoryWith({ identity: { ...identity, memberId: 4n } }))).toMatchObject(STORES_NEW_ID);
+    expect(
+      decideNext(healing, emptyDirectoryWith({ identity: { ...identity, memberId: 4n } })),
+    ).toMatchObject(STORES_NEW_ID);
   });
 
   it("begins no cluster where data were quarantined", () => {
@@ -69,7 +82,9 @@ describe("a first start", () => {
 
 describe("a raft-node without data and ids", () => {
   it.each([false, true])("refuses a directory with other files (--join: %s)", (mustJoin) => {
-    expect(nextStepWithAdvice({ ...NODE_WITHOUT_IDS, mustJoin }, { ...EMPTY_DIRECTORY, contents: "other-files" })).toMatchObject({
+    expect(
+      nextStepWithAdvice({ ...NODE_WITHOUT_IDS, mustJoin }, { ...EMPTY_DIRECTORY, contents: "other-files" }),
+    ).toMatchObject({
       reason: { kind: "other-files" },
       ...matchesText(/other files/),
     });

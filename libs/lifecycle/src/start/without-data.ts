@@ -13,11 +13,13 @@ export function decideWithoutData(input: StartInput): Step {
   if (flagConflict !== undefined) return refuse(flagConflict);
   const searchStep = findCluster(input);
   if (searchStep !== undefined) return searchStep;
-  const isFirstStartRepeated = agreement !== undefined || identity?.memberId === (explicitIds?.memberId ?? 0n);
+  const isFirstStartRepeated =
+    agreement !== undefined || identity?.memberId === (explicitIds?.memberId ?? 0n);
   const hasLostData = whenEmpty === "lost" && !isFirstStartRepeated;
   if (needsNewId(input) || (hasLostData && autoHeal))
     return (
-      (wasNeverMember(input) ? joinRestoredCluster(input, explicitIds?.memberId) : undefined) ?? joinUnderNewId(input)
+      (wasNeverMember(input) ? joinRestoredCluster(input, explicitIds?.memberId) : undefined) ??
+      joinUnderNewId(input)
     );
   return whenEmpty === "added" || identity?.origin === "joined" ? joinAsAdded(input) : bootstrap(input);
 }

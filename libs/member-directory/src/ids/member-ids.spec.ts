@@ -9,7 +9,9 @@ describe("the ids of initial members", () => {
   });
 
   it("don't depend on the order of members and URLs", () => {
-    expect(initialMemberId(["http://b:1", "http://a:1"], "t")).toBe(initialMemberId(["http://a:1", "http://b:1"], "t"));
+    expect(initialMemberId(["http://b:1", "http://a:1"], "t")).toBe(
+      initialMemberId(["http://a:1", "http://b:1"], "t"),
+    );
     expect(bootstrapClusterId([2n ** 63n, 1n])).toBe(bootstrapClusterId([1n, 2n ** 63n]));
   });
 

@@ -15,8 +15,14 @@ export function initialMemberId(peerUrls: readonly string[], token: string): big
   return hashToId([...peerUrls].sort().join("") + token);
 }
 
-export function withInitialMemberIds(initialMembers: readonly InitialMember[], token: string): InitialMemberIdentity[] {
-  return initialMembers.map((initialMember) => ({ ...initialMember, id: initialMemberId(initialMember.peerUrls, token) }));
+export function withInitialMemberIds(
+  initialMembers: readonly InitialMember[],
+  token: string,
+): InitialMemberIdentity[] {
+  return initialMembers.map((initialMember) => ({
+    ...initialMember,
+    id: initialMemberId(initialMember.peerUrls, token),
+  }));
 }
 
 /**

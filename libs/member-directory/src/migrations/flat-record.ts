@@ -28,7 +28,10 @@ import {
   SUCCESSION,
 } from "../record-schema";
 
-export const BOOTSTRAP_FILE_SCHEMA = AGREEMENT.partial().extend({ directoryId: z.string(), hasBegun: z.boolean() });
+export const BOOTSTRAP_FILE_SCHEMA = AGREEMENT.partial().extend({
+  directoryId: z.string(),
+  hasBegun: z.boolean(),
+});
 export const ADMISSION_FILE_SCHEMA = z.object({ memberId: ID, isGranted: z.boolean() });
 export const FLAT_RETIREMENT = RETIRED.pick({ clusterId: true, fromIndex: true }).extend({
   cause: RETIRED.shape.state,
@@ -95,8 +98,15 @@ export function upgradeOldFiles(files: OldFiles): MemberRecord {
 }
 
 /** Merges the files into one flat record. The two small files were written last, and some builds wrote only them. So they win wherever they differ from `lifecycle.json`. */
-function mergeOldFiles({ record: storedRecord, bootstrap, admission: storedAdmission, hasLog, anchor }: OldFiles): FlatRecord {
-  const record = bootstrap === undefined || bootstrap.directoryId === storedRecord?.directoryId ? storedRecord : undefined;
+function mergeOldFiles({
+  record: storedRecord,
+  bootstrap,
+  admission: storedAdmission,
+  hasLog,
+  anchor,
+}: OldFiles): FlatRecord {
+  const record =
+    bootstrap === undefined || bootstrap.directoryId === storedRecord?.directoryId ? storedRecord : undefined;
   const hadBegun = record?.hasBegun === true;
   const admissionFromAnchor = anchor && { memberId: anchor.memberId, isGranted: true };
   const admission =

@@ -16,7 +16,10 @@ const FLAT_RECORD_JSON = { format: RECORD_FORMAT, schema: FLAT_RECORD.extend({ f
 /** Returns the record of a raft-node's directory in format 1, or `undefined` if it has no file of that format. Changes nothing. */
 export function readOldRecord(dataDir: string): MemberRecord | undefined {
   const record = readJsonFileUnlessCorrupt(join(dataDir, RECORD_FILE), FLAT_RECORD_JSON);
-  const bootstrap = readJsonFileUnlessCorrupt(join(dataDir, BOOTSTRAP_FILE), { format: 1, schema: BOOTSTRAP_FILE_SCHEMA });
+  const bootstrap = readJsonFileUnlessCorrupt(join(dataDir, BOOTSTRAP_FILE), {
+    format: 1,
+    schema: BOOTSTRAP_FILE_SCHEMA,
+  });
   const admissionPath = join(dataDir, ADMISSION_FILE);
   const admission = existsSync(admissionPath)
     ? (readJsonFileUnlessCorrupt(admissionPath, { format: 1, schema: ADMISSION_FILE_SCHEMA }) ?? "corrupt")

@@ -73,5 +73,11 @@ export class AnchorFile implements AnchorMedium {
 
 function writeAll(descriptor: number, bytes: Uint8Array, offset: number): void {
   for (let writtenBytes = 0; writtenBytes < bytes.length;)
-    writtenBytes += writeSync(descriptor, bytes, writtenBytes, bytes.length - writtenBytes, offset + writtenBytes);
+    writtenBytes += writeSync(
+      descriptor,
+      bytes,
+      writtenBytes,
+      bytes.length - writtenBytes,
+      offset + writtenBytes,
+    );
 }

@@ -20,7 +20,8 @@ export function nextNumberedName(directory: string, prefix: string): string {
 export function moveInto(destination: string, from: string, names: readonly string[]): void {
   mkdirSync(destination, { recursive: true, mode: 0o700 });
   syncDirectory(from);
-  for (const name of names) if (existsSync(join(from, name))) renameSync(join(from, name), join(destination, name));
+  for (const name of names)
+    if (existsSync(join(from, name))) renameSync(join(from, name), join(destination, name));
   syncDirectory(destination);
   syncDirectory(from);
 }

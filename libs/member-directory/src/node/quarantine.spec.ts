@@ -43,7 +43,9 @@ describe("setting a member's data aside", () => {
     expect(reasonNotToQuarantine(dataDir, "state", { perHourMax: 1, now: Date.now() })).toContain(
       "--auto-heal-limit",
     );
-    expect(reasonNotToQuarantine(dataDir, "state", { perHourMax: 1, now: Date.now() + 3_601_000 })).toBeUndefined();
+    expect(
+      reasonNotToQuarantine(dataDir, "state", { perHourMax: 1, now: Date.now() + 3_601_000 }),
+    ).toBeUndefined();
   });
 
   it.each([-2, 2])("is not held up by a copied state whose note is %i hours from now", (hours) => {

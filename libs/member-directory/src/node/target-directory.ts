@@ -74,7 +74,9 @@ export function checkRestoreTarget(path: string): boolean {
 export function unfinishedRestores(target: string): string[] {
   const path = resolve(target);
   try {
-    const names = readdirSync(dirname(path)).filter((name) => name.startsWith(basename(path) + TEMPORARY_SUFFIX));
+    const names = readdirSync(dirname(path)).filter((name) =>
+      name.startsWith(basename(path) + TEMPORARY_SUFFIX),
+    );
     return names.map((name) => join(dirname(path), name));
   } catch {
     return []; // a restore needs neither an existing parent, nor the right to list it
@@ -84,7 +86,8 @@ export function unfinishedRestores(target: string): string[] {
 /** Deletes everything in a directory, the marker file last. */
 function clearDirectory(directory: string): void {
   const names = listDataDirectory(directory).filter((name) => name !== RESTORING_MARKER);
-  for (const name of [...names, RESTORING_MARKER]) rmSync(join(directory, name), { recursive: true, force: true });
+  for (const name of [...names, RESTORING_MARKER])
+    rmSync(join(directory, name), { recursive: true, force: true });
 }
 
 /** Whether the directory holds a member that was restored only in part. */

@@ -35,7 +35,8 @@ export function writeRecoveredFile(directory: string, record: MemberRecord): voi
   const revivedClusterId = etcdRestore.revivedClusterId;
   const cancelled = cancellation.state === "cancelled" ? cancellation.recovery : undefined;
   const path = join(directory, RECOVERED_FILE);
-  if (formerIds.length === 0 && rejoin === undefined && revivedClusterId === undefined) rmSync(path, { force: true });
+  if (formerIds.length === 0 && rejoin === undefined && revivedClusterId === undefined)
+    rmSync(path, { force: true });
   else writeJsonFile(path, RECOVERED_JSON, { formerIds, rejoin, rival: revivedClusterId, cancelled });
 }
 
@@ -56,7 +57,10 @@ export function withRecoveredFile(directory: string, record: MemberRecord): Memb
 }
 
 /** The file outlives the data when an operator restores `member/`. So its ids count only for a cluster that a recovery can have made. */
-function resolveLineage({ identity, lineage }: MemberRecord, formerIds: readonly bigint[]): Lineage | undefined {
+function resolveLineage(
+  { identity, lineage }: MemberRecord,
+  formerIds: readonly bigint[],
+): Lineage | undefined {
   if (identity === undefined) return lineage;
   const { clusterId, forced } = identity;
   if (lineage !== undefined && [clusterId, forced?.clusterId].includes(lineage.clusterId)) return lineage;

@@ -52,7 +52,8 @@ export class CachedScan implements RowIterator {
 
   next(): Row | undefined {
     while (this.#index === this.#chunk.length) {
-      if (this.#nextChunkStart === undefined || !isBefore(this.#nextChunkStart, this.bounds.to)) return undefined;
+      if (this.#nextChunkStart === undefined || !isBefore(this.#nextChunkStart, this.bounds.to))
+        return undefined;
       this.#readChunk(this.#nextChunkStart);
     }
     const row = this.#chunk[this.#index++]!;

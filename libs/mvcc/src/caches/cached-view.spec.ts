@@ -89,7 +89,9 @@ describe("CachedView", () => {
     cached.fill(0, 700);
     cached.restart();
     expect(cached.callsOf(() => cached.list(100, 600))).toBeGreaterThan(0);
-    expect(cached.callsOf(() => expect(formatKeyValues(cached.list(200, 500))).toEqual(expected(200, 500)))).toBe(0);
+    expect(
+      cached.callsOf(() => expect(formatKeyValues(cached.list(200, 500))).toEqual(expected(200, 500))),
+    ).toBe(0);
     expect(formatKeyValues(cached.list(0, 700))).toEqual(expected(0, 700));
   });
 
@@ -108,7 +110,9 @@ describe("CachedView", () => {
     const cached = withAllKeys(1024 * 1024 * KIB);
     for (let round = 0; round < 30; round += 1) cached.fill(0, 100, round);
     expect(cached.cache.bytes).toBeLessThan(1100 * KIB);
-    expect(cached.callsOf(() => expect(formatKeyValues(cached.list(0, 100))).toEqual(expected(0, 100, 29)))).toBe(0);
+    expect(
+      cached.callsOf(() => expect(formatKeyValues(cached.list(0, 100))).toEqual(expected(0, 100, 29))),
+    ).toBe(0);
   });
 
   it("stays within its memory, and keeps what is read often while long lists pass", () => {

@@ -170,7 +170,8 @@ export class KeyIndex {
   /** Moves the cursor to a slot of its page if that slot has the key, and returns whether it did. */
   #trySlot(slot: number, key: Uint8Array, tag: number): boolean {
     const { addresses, tags, size } = this.#page;
-    if (slot >= size || tags[slot] !== tag || this.#compareWithRecord(key, addresses[slot]!) !== 0) return false;
+    if (slot >= size || tags[slot] !== tag || this.#compareWithRecord(key, addresses[slot]!) !== 0)
+      return false;
     this.#slot = slot;
     return true;
   }
@@ -216,7 +217,13 @@ export class KeyIndex {
 
   #compareWithRecord(key: Uint8Array, address: Address): number {
     const { slabs } = this;
-    return this.#compare(key, slabs.slabBuffer(address), slabs.keyStart(address), slabs.keyLength(address), 0);
+    return this.#compare(
+      key,
+      slabs.slabBuffer(address),
+      slabs.keyStart(address),
+      slabs.keyLength(address),
+      0,
+    );
   }
 
   /** Compares the key with `length` bytes of `other` from `start` on. The first `equalLength` bytes of both are equal. */

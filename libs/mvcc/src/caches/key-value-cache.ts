@@ -200,12 +200,19 @@ export class KeyValueCache {
     const slabs = this.#slabs;
     this.#superseded.length = 0;
     if (this.#supersededByRevision.size > 0) this.#supersededByRevision.clear();
-    if (this.#index.bytes > WATERMARKS.index * this.#limit && this.#usedBytes > WATERMARKS.evict * this.#limit)
+    if (
+      this.#index.bytes > WATERMARKS.index * this.#limit &&
+      this.#usedBytes > WATERMARKS.evict * this.#limit
+    )
       this.#clear();
-    let slabsLeft = SLABS_PER_RECLAIM * (1 + Math.max(0, slabs.usedBytes - this.#usedBytesAtLastReclaim) / slabs.slabBytes);
+    let slabsLeft =
+      SLABS_PER_RECLAIM * (1 + Math.max(0, slabs.usedBytes - this.#usedBytesAtLastReclaim) / slabs.slabBytes);
     while (slabsLeft > 0 && this.#freeOneSlab()) slabsLeft -= 1;
     this.#usedBytesAtLastReclaim = slabs.usedBytes;
-    const spareBytes = Math.min(SPARE_MEMORY.bytesMax, Math.max(slabs.slabBytes, SPARE_MEMORY.fraction * slabs.usedBytes));
+    const spareBytes = Math.min(
+      SPARE_MEMORY.bytesMax,
+      Math.max(slabs.slabBytes, SPARE_MEMORY.fraction * slabs.usedBytes),
+    );
     slabs.trim(Math.min(spareBytes, this.#limit - this.#usedBytes));
     return slabsLeft === 0;
   }
@@ -249,7 +256,10 @@ export class KeyValueCache {
     if (!this.#index.find(key)) return undefined;
     const { address } = this.#index;
     const row = this.#slabs.row(address);
-    const isSameVersion = modRevisionOfLatest(row) === modRevision && hasValueReference(row) && subRevisionOfLatest(row) === value.sub;
+    const isSameVersion =
+      modRevisionOfLatest(row) === modRevision &&
+      hasValueReference(row) &&
+      subRevisionOfLatest(row) === value.sub;
     return isSameVersion ? address : undefined;
   }
 

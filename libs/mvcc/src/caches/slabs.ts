@@ -145,7 +145,11 @@ export class Slabs {
   row(address: Address): Uint8Array {
     const { memory, words } = this.#slabOf(address);
     const wordOffset = address & this.#offsetMask;
-    return new Uint8Array(memory, 4 * wordOffset + RECORD_HEADER_BYTES + (words[wordOffset]! >>> FLAG_BITS), words[wordOffset + 1]);
+    return new Uint8Array(
+      memory,
+      4 * wordOffset + RECORD_HEADER_BYTES + (words[wordOffset]! >>> FLAG_BITS),
+      words[wordOffset + 1],
+    );
   }
 
   /**
@@ -181,7 +185,8 @@ export class Slabs {
   value(address: Address): Uint8Array {
     const { memory, words } = this.#slabOf(address);
     const wordOffset = address & this.#offsetMask;
-    const start = 4 * wordOffset + RECORD_HEADER_BYTES + (words[wordOffset]! >>> FLAG_BITS) + words[wordOffset + 1]!;
+    const start =
+      4 * wordOffset + RECORD_HEADER_BYTES + (words[wordOffset]! >>> FLAG_BITS) + words[wordOffset + 1]!;
     return new Uint8Array(memory, start, words[wordOffset + 2]);
   }
 
@@ -200,7 +205,11 @@ export class Slabs {
    */
   free(slab: Slab, evacuate: (address: Address) => void): void {
     const { words, number, usedBytes } = slab;
-    for (let wordOffset = 0; slab.liveBytes > 0 && 4 * wordOffset < usedBytes; wordOffset += storedRecordSize(words, wordOffset) / 4)
+    for (
+      let wordOffset = 0;
+      slab.liveBytes > 0 && 4 * wordOffset < usedBytes;
+      wordOffset += storedRecordSize(words, wordOffset) / 4
+    )
       if ((words[wordOffset]! & REMOVED) === 0) evacuate((number << this.#offsetBits) | wordOffset);
     invariant(slab.liveBytes === 0, "a slab is freed without live records");
     this.#closed.delete(slab);
@@ -258,5 +267,7 @@ function alignedRecordSize(contentBytes: number): number {
 }
 
 function storedRecordSize(words: Uint32Array, wordOffset: number): number {
-  return alignedRecordSize((words[wordOffset]! >>> FLAG_BITS) + words[wordOffset + 1]! + words[wordOffset + 2]!);
+  return alignedRecordSize(
+    (words[wordOffset]! >>> FLAG_BITS) + words[wordOffset + 1]! + words[wordOffset + 2]!,
+  );
 }

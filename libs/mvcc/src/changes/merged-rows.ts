@@ -69,7 +69,11 @@ export class MergedRows implements RowIterator {
     if (this.#link !== undefined && this.#compareKeys(this.#link.key, key) < 0)
       this.#link = this.#scan.reverse ? this.#changes.before(successorOf(key)) : this.#changes.from(key);
     // The base has already returned this row, so a seek there would lose it.
-    if (this.#isBaseRowLoaded && (this.#baseRow === undefined || this.#compareKeys(this.#baseRow.key, key) >= 0)) return;
+    if (
+      this.#isBaseRowLoaded &&
+      (this.#baseRow === undefined || this.#compareKeys(this.#baseRow.key, key) >= 0)
+    )
+      return;
     this.#base.seek(key);
     this.#isBaseRowLoaded = false;
   }

@@ -222,7 +222,8 @@ function countInParts(view: ReadView, request: RangeRequest, current: Revision, 
 function bytesIn(view: CountedView): number {
   using rows = view.scan("latest", new Uint8Array(0), undefined);
   let bytes = 0;
-  for (let row = rows.next(); row !== undefined; row = rows.next()) bytes += liveKeyValueBytes(row.key, row.value);
+  for (let row = rows.next(); row !== undefined; row = rows.next())
+    bytes += liveKeyValueBytes(row.key, row.value);
   return bytes;
 }
 

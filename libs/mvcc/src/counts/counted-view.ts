@@ -46,8 +46,14 @@ export class CountedView implements ReadView {
     this.#onKey = onKey;
     this.values = view.values;
     this.hasLastingValues = view.hasLastingValues;
-    this.#currentCounts = new KeyCounts((from, to) => this.#openCurrentKeys(from, to), { bytesMax, ...options });
-    this.#pastCounts = new PastCounts((at, from, to) => this.#openPastKeys(at, from, to), PAST_COUNTS_FRACTION * bytesMax);
+    this.#currentCounts = new KeyCounts((from, to) => this.#openCurrentKeys(from, to), {
+      bytesMax,
+      ...options,
+    });
+    this.#pastCounts = new PastCounts(
+      (at, from, to) => this.#openPastKeys(at, from, to),
+      PAST_COUNTS_FRACTION * bytesMax,
+    );
   }
 
   get(column: MvccColumn, key: Uint8Array): Uint8Array | undefined {
@@ -62,17 +68,28 @@ export class CountedView implements ReadView {
     // A forward scan skips the segments at its start that the counts show to be empty. RocksDB would step over each deleted key there, for
     // as long as it keeps the tombstones.
     const maySkip = column === "latest" && options?.reverse !== true && options?.seeksBack !== true;
-    return this.view.scan(column, maySkip ? this.#currentCounts.skipEmptySegments(from, to) : from, to, options);
+    return this.view.scan(
+      column,
+      maySkip ? this.#currentCounts.skipEmptySegments(from, to) : from,
+      to,
+      options,
+    );
   }
 
   readNamed(column: MvccColumn, scan: NamedScan): NamedRows | undefined {
     return this.view.readNamed?.(column, scan);
   }
 
-  countKeys(from: Uint8Array, to: Uint8Array | undefined, { revision: at, readMax, lastKeys }: CountOptions): KeyCount {
+  countKeys(
+    from: Uint8Array,
+    to: Uint8Array | undefined,
+    { revision: at, readMax, lastKeys }: CountOptions,
+  ): KeyCount {
     if (at !== undefined) return this.#pastCounts.count(at, from, to, readMax);
     const counted = this.#currentCounts.count(from, to, readMax);
-    return lastKeys === undefined ? counted : { ...counted, tail: this.#currentCounts.tail(from, to, lastKeys) };
+    return lastKeys === undefined
+      ? counted
+      : { ...counted, tail: this.#currentCounts.tail(from, to, lastKeys) };
   }
 
   recordPage(keys: ListPage): void {

@@ -134,7 +134,11 @@ export class KeyCounts {
   keyAtByte(from: Uint8Array, to: Uint8Array | undefined, bytes: number): Uint8Array | undefined {
     const skipped = this.#segments.skip(from, bytes);
     using keys = this.#openKeys(skipped.from, to);
-    for (let read = 0, bytesLeft = skipped.bytes; read <= GROWTH_MAX * this.#segments.segmentKeys; read += 1) {
+    for (
+      let read = 0, bytesLeft = skipped.bytes;
+      read <= GROWTH_MAX * this.#segments.segmentKeys;
+      read += 1
+    ) {
       const row = keys.next();
       bytesLeft -= row?.bytes ?? 0;
       if (row === undefined || bytesLeft < 0) return row?.key;
@@ -165,7 +169,8 @@ export class KeyCounts {
       const end = to && binaryString(to);
       const first = index;
       let bytes = 0;
-      for (; index < names.length && (end === undefined || names[index]! < end); index += 1) bytes += liveBytes[index]!;
+      for (; index < names.length && (end === undefined || names[index]! < end); index += 1)
+        bytes += liveBytes[index]!;
       this.#segments.change(key, first - index, -bytes);
     }
   }
@@ -291,7 +296,9 @@ export class KeyCounts {
 /** Returns the segments that replace `segment`: those that were read, and one for the unread remainder. */
 function withRemainder(segment: Segment, readSegments: readonly Segment[]): readonly Segment[] {
   const { to } = readSegments.at(-1)!;
-  return to === segment.to ? readSegments : [...readSegments, { from: to!, to: segment.to, ...subtractTotals(segment, readSegments) }];
+  return to === segment.to
+    ? readSegments
+    : [...readSegments, { from: to!, to: segment.to, ...subtractTotals(segment, readSegments) }];
 }
 
 function subtractTotals(total: KeyTotals, parts: readonly KeyTotals[]): KeyTotals {

@@ -70,12 +70,17 @@ export class PastCounts {
       const { read, next } = this.#count(revision, from, to, readMax);
       return { count: next === undefined ? read : 0, read: gap.read + read, next: next && from };
     }
-    const { rank } = gap.read === 0 ? checkpoint : this.#addCheckpoint(list, from, checkpoint.rank + gap.read);
+    const { rank } =
+      gap.read === 0 ? checkpoint : this.#addCheckpoint(list, from, checkpoint.rank + gap.read);
     if (list.endRank !== undefined) return { count: list.endRank - rank, read: gap.read, next: undefined };
     const last = list.checkpoints.at(-1)!;
     const remainder = this.#countFromCheckpoint(revision, last, to, Math.max(1, readMax - gap.read));
     if (remainder.next === undefined) list.endRank = last.rank + remainder.read;
-    return { count: last.rank + remainder.read - rank, read: gap.read + remainder.read, next: remainder.next };
+    return {
+      count: last.rank + remainder.read - rank,
+      read: gap.read + remainder.read,
+      next: remainder.next,
+    };
   }
 
   /**
@@ -104,7 +109,12 @@ export class PastCounts {
   }
 
   /** Counts the keys from a checkpoint to `to`. If there are more than `readMax`, it sets a checkpoint where it stops. */
-  #countFromCheckpoint(revision: Revision, { list, key, rank }: Checkpoint, to: Uint8Array | undefined, readMax: number): KeysRead {
+  #countFromCheckpoint(
+    revision: Revision,
+    { list, key, rank }: Checkpoint,
+    to: Uint8Array | undefined,
+    readMax: number,
+  ): KeysRead {
     const { read, next } = this.#count(revision, key, to, readMax);
     return { read, next: next && this.#addCheckpoint(list, next, rank + read).key };
   }

@@ -63,7 +63,11 @@ export function* prefixSizes(view: CountedView, prefix: Uint8Array, from: Uint8A
   }
 
   let firstUnlistedKey = from.length === 0 ? next : undefined;
-  for (let samplePosition = 0.5; samplePosition < SAMPLES && firstUnlistedKey !== undefined && nameBytes < 2 * PAGE_BYTES_MAX; samplePosition += 1) {
+  for (
+    let samplePosition = 0.5;
+    samplePosition < SAMPLES && firstUnlistedKey !== undefined && nameBytes < 2 * PAGE_BYTES_MAX;
+    samplePosition += 1
+  ) {
     const key = view.keyAtByte(prefix, end, (total.bytes * samplePosition) / SAMPLES);
     if (key !== undefined && compareBytes(key, firstUnlistedKey) >= 0)
       firstUnlistedKey = yield* add(key, total.bytes / SAMPLES);

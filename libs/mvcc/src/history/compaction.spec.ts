@@ -49,7 +49,9 @@ function compact(
 }
 
 function at(store: MvccFixture, main: number): string[] {
-  return formatKeyValues(range(store, rangeRequest(zero, zero, { revision: revision(main) }), store.revision).kvs);
+  return formatKeyValues(
+    range(store, rangeRequest(zero, zero, { revision: revision(main) }), store.revision).kvs,
+  );
 }
 
 /** Writes the events in format 1. */

@@ -98,7 +98,8 @@ export class EventRecorder {
     const row = this.#rows.at(-1);
     const isFull =
       row !== undefined && this.#writer.length - row.offset > this.#rowBytesMax && start > row.offset;
-    const startsNewRow = row === undefined || isFull || holdsValue || row.holdsValue || !this.#isNext(main, sub);
+    const startsNewRow =
+      row === undefined || isFull || holdsValue || row.holdsValue || !this.#isNext(main, sub);
     if (startsNewRow) this.#rows.push({ offset: start, main, sub, holdsValue, supersededValue });
     this.#main = main;
     this.#sub = sub;

@@ -1,5 +1,10 @@
 import { decodeEventRow, holdsValue } from "../rows/event-row";
-import { modRevisionOfHistoryKey, prefixOfHistoryKey, readSupersedingRevision, userKeyOfPrefix } from "../rows/history-row";
+import {
+  modRevisionOfHistoryKey,
+  prefixOfHistoryKey,
+  readSupersedingRevision,
+  userKeyOfPrefix,
+} from "../rows/history-row";
 import { modRevisionOfLatest } from "../rows/latest-row";
 import { decodeHistoryVersion, decodeLatestVersion } from "../rows/stored-version";
 import type { Event, KeyValue, Revision, StoredVersion } from "../model/types";
@@ -24,7 +29,9 @@ export function retainedLatestVersion(
   row: Uint8Array,
   compactRevision: Revision,
 ): StoredVersion | undefined {
-  return !hasSeparateValue(row) && modRevisionOfLatest(row) <= compactRevision ? decodeLatestVersion(key, row) : undefined;
+  return !hasSeparateValue(row) && modRevisionOfLatest(row) <= compactRevision
+    ? decodeLatestVersion(key, row)
+    : undefined;
 }
 
 /** Selects the versions in `history` that were readable at the compact revision. Rows must come in order, because an end row belongs to the version before it. */

@@ -83,7 +83,8 @@ export class SupersededVersions {
       bytes += event.historyBytes;
     }
     const rows = this.view.getMany("history", keys);
-    for (const [index, key] of keys.entries()) this.#lookedUp.set(binaryString(key), rowsFromHistory(key, rows[index]));
+    for (const [index, key] of keys.entries())
+      this.#lookedUp.set(binaryString(key), rowsFromHistory(key, rows[index]));
   }
 }
 

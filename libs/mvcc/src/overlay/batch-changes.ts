@@ -69,7 +69,11 @@ export class BatchChanges {
     }
     const { supersededRevision, historyBytes, supersededValue } = entry;
     const rowBytes = valueRowBytes(kv, { main, sub, supersededRevision, historyBytes }, supersededValue);
-    this.#set(entry, encodeLatestWithReference(kv, { valueBytes: value.length, rowBytes, sub }, BATCH_ARENA), value);
+    this.#set(
+      entry,
+      encodeLatestWithReference(kv, { valueBytes: value.length, rowBytes, sub }, BATCH_ARENA),
+      value,
+    );
     this.#largeValues.getOrInsert(main, [])[sub] = value;
     return value;
   }
@@ -82,7 +86,8 @@ export class BatchChanges {
   /** Deletes a stored row that the batch hasn't touched. The deletion goes straight into the engine's batch, and no entry is kept in memory. */
   deleteDirectly(key: Uint8Array, row: Uint8Array, main: Revision, batch: WriteBatch): void {
     batch.del("latest", key);
-    this.#bulkDeleteGrowth += new SupersededRow(key, row, main, true).writeTo(batch) - key.length - row.length;
+    this.#bulkDeleteGrowth +=
+      new SupersededRow(key, row, main, true).writeTo(batch) - key.length - row.length;
     this.addCost(row);
     this.#firstMain ??= main;
   }

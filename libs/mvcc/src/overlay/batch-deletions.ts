@@ -135,7 +135,9 @@ export class BatchDeletions {
     const entriesOrRows: (LatestEntry | Uint8Array | undefined)[] = [];
     for (let index = 0; index < names.length; index += 1) {
       const name = names[index]!;
-      const entry = mayBeRemoved ? entries.findTouched(name, keyFromBinaryString(name, BATCH_ARENA)) : entries.peek(name);
+      const entry = mayBeRemoved
+        ? entries.findTouched(name, keyFromBinaryString(name, BATCH_ARENA))
+        : entries.peek(name);
       const row = entry ?? scanned[index];
       if (row === undefined) missing.push(keyFromBinaryString(name, BATCH_ARENA));
       entriesOrRows.push(row);

@@ -116,7 +116,9 @@ export class BatchEntries {
     this.#removed = new RemovedKeys();
     for (const { names, main } of spans) {
       for (let start = 0; start < names.length; start += LOOKUPS_MAX) {
-        const keys = names.slice(start, start + LOOKUPS_MAX).map((name) => keyFromBinaryString(name, BATCH_ARENA));
+        const keys = names
+          .slice(start, start + LOOKUPS_MAX)
+          .map((name) => keyFromBinaryString(name, BATCH_ARENA));
         const rows = this.base.getMany("latest", keys);
         for (const [index, key] of keys.entries()) this.#materializeEntry(key, rows[index]!, main);
       }

@@ -106,7 +106,9 @@ describe("range", () => {
     const store = letters();
     expect(formatKeyValues(range(store, rangeRequest("c"), store.revision).kvs)).toEqual(["c=2"]);
     expect(
-      formatKeyValues(range(store, rangeRequest("c", undefined, { revision: revision(5) }), store.revision).kvs),
+      formatKeyValues(
+        range(store, rangeRequest("c", undefined, { revision: revision(5) }), store.revision).kvs,
+      ),
     ).toEqual(["c=-"]);
     expect(range(store, rangeRequest("x", undefined, { countOnly: true }), store.revision).count).toBe(0);
   });

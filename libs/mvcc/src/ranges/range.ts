@@ -63,7 +63,8 @@ export function rangeSlice(
   }
   if (limitsBeforeSorting(request) || isLookup(request)) {
     const slice = readRangeInKeyOrder(view, request, currentRevision, { counting: true, budget });
-    const isUnsortedPart = slice.next !== undefined && !request.countOnly && sortComparator(request) !== undefined;
+    const isUnsortedPart =
+      slice.next !== undefined && !request.countOnly && sortComparator(request) !== undefined;
     return isUnsortedPart ? undefined : slice;
   }
   const sorted = readSortedRange(view, request, currentRevision, budget);
@@ -97,7 +98,12 @@ interface ReadOptions {
 }
 
 /** Reads a range in key order, as far as the budget allows. If the result has no `next`, it is complete and sorted. */
-function readRangeInKeyOrder(view: ReadView, request: RangeRequest, currentRevision: Revision, options: ReadOptions): RangeSlice {
+function readRangeInKeyOrder(
+  view: ReadView,
+  request: RangeRequest,
+  currentRevision: Revision,
+  options: ReadOptions,
+): RangeSlice {
   const revision = request.revision > 0 ? request.revision : currentRevision;
   const { limit } = request;
   const versions = openStoredVersions(
@@ -117,10 +123,22 @@ function readRangeInKeyOrder(view: ReadView, request: RangeRequest, currentRevis
     const more = limit > 0 && matches.length > limit;
     const isList = options.counting && limit > 0 && (more || next !== undefined);
     if (isList && page !== undefined && (revision < currentRevision || limit >= PAGE_KEYS_MIN))
-      view.recordPage?.({ revision, isCurrent: revision === currentRevision, from: request.key, to: upperBound(request), ...page });
-    const remainder = more && options.counting ? countRemaining(versions, options.budget) : { count: 0, next };
+      view.recordPage?.({
+        revision,
+        isCurrent: revision === currentRevision,
+        from: request.key,
+        to: upperBound(request),
+        ...page,
+      });
+    const remainder =
+      more && options.counting ? countRemaining(versions, options.budget) : { count: 0, next };
     const kvs = toResponseKeyValues(view, request, sortAndLimit(view, request, matches));
-    const response = { revision: currentRevision, kvs, more, count: options.counting ? read + remainder.count : 0 };
+    const response = {
+      revision: currentRevision,
+      kvs,
+      more,
+      count: options.counting ? read + remainder.count : 0,
+    };
     return { response, next: isSingleKey(request) ? undefined : remainder.next };
   } finally {
     versions.close();
@@ -139,7 +157,11 @@ interface CollectedVersions {
 }
 
 /** Reads at least one row, and no large value. */
-function collect(versions: Versions, request: RangeRequest, budget: RangeBudget | undefined): CollectedVersions {
+function collect(
+  versions: Versions,
+  request: RangeRequest,
+  budget: RangeBudget | undefined,
+): CollectedVersions {
   const matches: StoredVersion[] = [];
   const filtered = isFiltered(request);
   // Drop values early. Otherwise a keys-only request would keep all of them in memory until its response is sent.
@@ -165,7 +187,11 @@ function collect(versions: Versions, request: RangeRequest, budget: RangeBudget 
 }
 
 /** Sorts the versions if the request asks for that, and then applies its limit. */
-function sortAndLimit(view: ReadView, request: RangeRequest, matches: StoredVersion[]): readonly StoredVersion[] {
+function sortAndLimit(
+  view: ReadView,
+  request: RangeRequest,
+  matches: StoredVersion[],
+): readonly StoredVersion[] {
   const versions = request.sortTarget === "value" ? withValues(view, matches) : matches;
   const sort = sortComparator(request);
   if (sort !== undefined) versions.sort(sort);

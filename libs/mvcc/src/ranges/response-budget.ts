@@ -40,7 +40,9 @@ export class ResponseBudget {
    */
   tryCharge(view: ReadView, request: RangeRequest, currentRevision: Revision): boolean {
     if (this.bytesMax === Infinity || request.countOnly) return true;
-    const bytes = this.#measureLastKeys(view, request, currentRevision) ?? this.#measureByScan(view, request, currentRevision);
+    const bytes =
+      this.#measureLastKeys(view, request, currentRevision) ??
+      this.#measureByScan(view, request, currentRevision);
     this.requestedBytes += bytes;
     this.#leftBytes -= bytes;
     return bytes === 0 || this.#leftBytes >= 0;
@@ -72,7 +74,8 @@ export class ResponseBudget {
           versionsLeft -= 1;
         }
         // A sorted range may return any of its keys, so each counts like the largest.
-        const returnedBytes = request.limit > 0 ? Math.min(matchedBytes, request.limit * largest) : matchedBytes;
+        const returnedBytes =
+          request.limit > 0 ? Math.min(matchedBytes, request.limit * largest) : matchedBytes;
         bytes = Math.max(returnedBytes, Math.ceil(SCANNED_FRACTION * scannedBytes));
         if (versionsLeft === 0 || bytes > this.#leftBytes) break;
       }

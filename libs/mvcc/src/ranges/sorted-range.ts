@@ -87,7 +87,12 @@ export class SortedRange implements Disposable {
    *
    * @returns The key at which the rest of the range begins, if there is one.
    */
-  #select(selection: TopVersions, key: Uint8Array, revision: Revision, bytesMax: number): Uint8Array | undefined {
+  #select(
+    selection: TopVersions,
+    key: Uint8Array,
+    revision: Revision,
+    bytesMax: number,
+  ): Uint8Array | undefined {
     const { view, revisions } = this.source;
     const keys = { key, rangeEnd: this.request.rangeEnd };
     const readsValues = this.request.sortTarget === "value";

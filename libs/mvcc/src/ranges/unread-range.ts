@@ -59,7 +59,10 @@ const COUNT_STEP_ROWS = 1000;
  * @param currentRevision The revision of the response.
  */
 export function unreadResponse(request: RangeRequest, currentRevision: Revision): RangeResponse {
-  const unread = { request: request.revision > 0 ? request : { ...request, revision: currentRevision }, changed: [] };
+  const unread = {
+    request: request.revision > 0 ? request : { ...request, revision: currentRevision },
+    changed: [],
+  };
   return { revision: currentRevision, kvs: [], more: false, count: 0, unread };
 }
 
@@ -148,7 +151,8 @@ export class UnreadRangeReader {
   }
 
   *#matchingVersions(range: UnreadRange): Chunks<StoredVersion> {
-    for (const chunk of this.#visibleVersions(range)) yield chunk.filter((version) => matchesFilters(range.request, version));
+    for (const chunk of this.#visibleVersions(range))
+      yield chunk.filter((version) => matchesFilters(range.request, version));
   }
 
   /** All versions in key order: those of the revision, with the changes of the earlier operations on top. */

@@ -26,7 +26,8 @@ function withLongHistory(): MvccFixture {
 describe("PastVersions", () => {
   it("shows each key as it was, from either column", () => {
     const store = withLongHistory();
-    const at = (main: number): string[] => formatKeyValues(drain(new PastVersions(store, everything, revision(main))));
+    const at = (main: number): string[] =>
+      formatKeyValues(drain(new PastVersions(store, everything, revision(main))));
     expect(at(1)).toEqual([]);
     expect(at(2)).toEqual(["a=only", "c=only"]);
     expect(at(3)).toEqual(["a=only", "b=v3", "c=only"]);
@@ -95,7 +96,9 @@ describe("versionAt", () => {
   it("finds the version of one key with one seek", () => {
     const store = withLongHistory();
     store.scans = [];
-    expect(formatKeyValues([withValue(store, versionAt(store, bytes("b"), revision(50))!)])).toEqual(["b=v50"]);
+    expect(formatKeyValues([withValue(store, versionAt(store, bytes("b"), revision(50))!)])).toEqual([
+      "b=v50",
+    ]);
     expect(store.scans.map((scan) => scan.rows)).toEqual([1]);
     expect(versionAt(store, bytes("b"), revision(2))).toBeUndefined();
     expect(versionAt(store, bytes("c"), revision(102))?.modRevision).toBe(2);

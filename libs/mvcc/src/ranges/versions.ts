@@ -49,7 +49,8 @@ export function currentVersion(view: ReadView, key: Uint8Array): StoredVersion |
 /** Returns the version of a key that was visible at `revision`. */
 export function versionAt(view: ReadView, key: Uint8Array, revision: Revision): StoredVersion | undefined {
   const latest = view.get("latest", key);
-  if (latest !== undefined && modRevisionOfLatest(latest) <= revision) return decodeLatestVersion(key, copyBytes(latest));
+  if (latest !== undefined && modRevisionOfLatest(latest) <= revision)
+    return decodeLatestVersion(key, copyBytes(latest));
   using rows = new VersionRows(view, historyKey(key, revision), historyAfterPrefix(historyPrefix(key)), {
     expect: 1,
   });
@@ -109,7 +110,8 @@ export class CurrentVersions implements Versions {
     if (this.#rowsRead > 0 && this.#rowsRead <= RECOUNTED_MAX) {
       const fromStart = this.#view.countKeys?.(this.#start, this.#to, options);
       if (fromStart === undefined) return undefined;
-      if (isBefore(this.nextKey, fromStart.next)) return { ...fromStart, count: fromStart.count - this.#rowsRead };
+      if (isBefore(this.nextKey, fromStart.next))
+        return { ...fromStart, count: fromStart.count - this.#rowsRead };
     }
     return this.#view.countKeys?.(this.nextKey, this.#to, options);
   }
@@ -193,7 +195,8 @@ export class PastVersions implements Versions {
       else order = compareBytes(latest.key, pastKey);
       const current = order <= 0 ? this.#takeLatest(latest!) : undefined;
       const old = order >= 0 ? this.#skipHistoryOfKey(current === undefined) : undefined;
-      const version = current ?? (old && decodeHistoryVersion(pastKey!, modRevisionOfHistoryKey(old.key), old.value));
+      const version =
+        current ?? (old && decodeHistoryVersion(pastKey!, modRevisionOfHistoryKey(old.key), old.value));
       if (version !== undefined) {
         this.#last = version;
         return version;
@@ -233,7 +236,8 @@ export class PastVersions implements Versions {
   #takeLatest(row: Row): StoredVersion | undefined {
     this.#latestRow = this.#latest.next();
     // A separate value is only in `history`.
-    const version = row.keyValue ?? (hasSeparateValue(row.value) ? undefined : decodeLatestVersion(row.key, row.value));
+    const version =
+      row.keyValue ?? (hasSeparateValue(row.value) ? undefined : decodeLatestVersion(row.key, row.value));
     return version !== undefined && version.modRevision <= this.#revision ? version : undefined;
   }
 

@@ -48,7 +48,12 @@ export function encodeEvent(writer: ByteWriter, event: Event): void {
   const { kv, main } = event;
   if (event.kind === "delete") return encodeDelete(writer, kv.key, event);
   const created = kv.createRevision === main;
-  encodeStart(writer, (created ? FLAG_CREATES : 0) | (kv.lease === NO_LEASE ? 0 : FLAG_HAS_LEASE), kv.key, event);
+  encodeStart(
+    writer,
+    (created ? FLAG_CREATES : 0) | (kv.lease === NO_LEASE ? 0 : FLAG_HAS_LEASE),
+    kv.key,
+    event,
+  );
   if (!created) writer.varint(main - kv.createRevision);
   writer.varint(kv.version);
   if (kv.lease !== NO_LEASE) {
@@ -72,7 +77,11 @@ export function valueRowBytes(
   supersededValue: ValueLocation | undefined,
 ): number {
   let bytes =
-    eventRowKeyBytes(sub) + eventRowHeaderBytes(supersededValue) + 1 + varintBytes(kv.key.length) + kv.key.length;
+    eventRowKeyBytes(sub) +
+    eventRowHeaderBytes(supersededValue) +
+    1 +
+    varintBytes(kv.key.length) +
+    kv.key.length;
   if (supersededRevision !== 0) bytes += varintBytes(main - supersededRevision);
   if (historyBytes !== 0) bytes += varintBytes(historyBytes);
   if (kv.createRevision !== main) bytes += varintBytes(main - kv.createRevision);

@@ -92,7 +92,8 @@ export function toHistoryRow(latest: Uint8Array, superseding: Revision, memory: 
   const row = memory.allocate(latest.length);
   // One copy of the whole row is faster than one for each part. Only version and lease move.
   row.set(latest);
-  for (let offset = 0; offset < SUPERSEDING_OFFSET - VERSION_OFFSET; offset += 1) row[VERSION_OFFSET + offset] = latest[LATEST_VERSION_OFFSET + offset]!;
+  for (let offset = 0; offset < SUPERSEDING_OFFSET - VERSION_OFFSET; offset += 1)
+    row[VERSION_OFFSET + offset] = latest[LATEST_VERSION_OFFSET + offset]!;
   writeUint64(row, SUPERSEDING_OFFSET, superseding);
   return row;
 }

@@ -140,7 +140,10 @@ function loadValues(view: ReadView, versions: StoredVersion[], indexes: readonly
     if (column === "event") view.values?.admit(unread, values);
     const isLasting = view.hasLastingValues === true;
     for (const [index, version] of unread.entries())
-      versions[inColumn[index]!] = toKeyValue(version, isLasting ? values[index]! : copyBytes(values[index]!));
+      versions[inColumn[index]!] = toKeyValue(
+        version,
+        isLasting ? values[index]! : copyBytes(values[index]!),
+      );
   }
 }
 

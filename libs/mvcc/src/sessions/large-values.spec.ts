@@ -250,7 +250,10 @@ describe("a batch with large values", () => {
         const { kvs } = range(session.view, sorted, session.visibleRevision);
         expect(kvs.map(({ value }) => decodeUtf8(value))).toEqual([largeValue("newer"), largeValue("k001")]);
         const { prevKvs } = session.deleteRange(deleteRequest(zero, zero, true));
-        expect(prevKvs.map(({ value }) => decodeUtf8(value))).toEqual([largeValue("newer"), largeValue("k001")]);
+        expect(prevKvs.map(({ value }) => decodeUtf8(value))).toEqual([
+          largeValue("newer"),
+          largeValue("k001"),
+        ]);
       },
     );
     expect(shownAt(store, { revision: revision(3) })).toEqual(["k000=new", "k001=k001"]);

@@ -9,7 +9,12 @@ import {
   valueOfHistory,
   versionFieldsOfHistory,
 } from "../rows/history-row";
-import { encodeLatest, encodeLatestWithReference, modRevisionOfLatest, readValueReference } from "../rows/latest-row";
+import {
+  encodeLatest,
+  encodeLatestWithReference,
+  modRevisionOfLatest,
+  readValueReference,
+} from "../rows/latest-row";
 import { ReplayMismatchError } from "./replay-session";
 import type { Event, Revision } from "../model/types";
 import type { ReadView, WriteBatch } from "../model/view";
@@ -80,8 +85,16 @@ function undoEvents(view: ReadView, batch: WriteBatch, events: readonly Event[],
 /** Makes the `latest` row of a version from its `history` row. */
 function toLatestRow(modRevision: Revision, row: Uint8Array, isSeparate: boolean): Uint8Array {
   const fields = { modRevision, ...versionFieldsOfHistory(row) };
-  if (historyHasValueReference(row)) return encodeLatestWithReference(fields, readValueReference(row), UNPOOLED_ALLOCATOR);
+  if (historyHasValueReference(row))
+    return encodeLatestWithReference(fields, readValueReference(row), UNPOOLED_ALLOCATOR);
   const { createRevision, version, lease } = fields;
-  const inline = encodeLatest(createRevision, modRevision, version, lease, valueOfHistory(row), UNPOOLED_ALLOCATOR);
+  const inline = encodeLatest(
+    createRevision,
+    modRevision,
+    version,
+    lease,
+    valueOfHistory(row),
+    UNPOOLED_ALLOCATOR,
+  );
   return isSeparate ? toSeparateLatestRow(inline) : inline;
 }

@@ -18,7 +18,9 @@ function writesOf(session: WriteSession): string[] {
 }
 
 function contents(store: MvccFixture, at = 0): string[] {
-  return formatKeyValues(range(store, rangeRequest(zero, zero, { revision: revision(at) }), store.revision).kvs);
+  return formatKeyValues(
+    range(store, rangeRequest(zero, zero, { revision: revision(at) }), store.revision).kvs,
+  );
 }
 
 describe("WriteSession", () => {
@@ -128,10 +130,9 @@ describe("WriteSession", () => {
       const response = session.deleteRange(deleteRequest("a", "z", true));
       expect(response).toMatchObject({ deleted: 2, revision: 3 });
       expect(formatKeyValues(response.prevKvs)).toEqual(["a=1", "b=2"]);
-      expect(session.events.map((event) => `${event.main}.${event.sub} ${decodeUtf8(event.kv.key)}`)).toEqual([
-        "3.0 a",
-        "3.1 b",
-      ]);
+      expect(session.events.map((event) => `${event.main}.${event.sub} ${decodeUtf8(event.kv.key)}`)).toEqual(
+        ["3.0 a", "3.1 b"],
+      );
       expect(session.events[0]!.kv).toEqual({
         key: bytes("a"),
         createRevision: 0,

@@ -261,7 +261,12 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const kv = { key: entry.key, createRevision, modRevision: main, version, value, lease };
     kv.value = this.#overlay.changes.put(entry, kv, this.#nextSub);
     if (lease !== oldLease) this.#attachments.onLeaseChange(entry.key, oldLease, lease);
-    this.sizeListener?.onResize(entry.key, liveKeyValueBytes(entry.key, oldRow), entry.key.length + value.length, this);
+    this.sizeListener?.onResize(
+      entry.key,
+      liveKeyValueBytes(entry.key, oldRow),
+      entry.key.length + value.length,
+      this,
+    );
     this.#record("put", entry, kv);
     if (this.#txn !== undefined) this.#txn.puts += 1;
     const prevKv = request.prevKv ? oldKv : undefined;
@@ -284,7 +289,8 @@ export class WriteSession implements TxnStore, StoreRevisions {
     if (isSingleKey(request)) remove(this.#overlay.entries.getOrLoad(request.key));
     else if (!isEmptyRange(request)) {
       const onBulkDeleted = (key: Uint8Array, row: Uint8Array): void => {
-        if (request.prevKv) previous.push(decodeLatestVersion(PREV_KV_ARENA.copy(key), PREV_KV_ARENA.copy(row)));
+        if (request.prevKv)
+          previous.push(decodeLatestVersion(PREV_KV_ARENA.copy(key), PREV_KV_ARENA.copy(row)));
         this.#recordBulkDelete(key, row);
         deleted += 1;
       };

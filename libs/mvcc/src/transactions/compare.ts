@@ -10,7 +10,8 @@ export function evaluateCompare(view: ReadView, compare: Compare, currentRevisio
   try {
     let version = versions.next();
     if (version === undefined) return evaluateOnMissingKey(compare);
-    for (; version !== undefined; version = versions.next()) if (!evaluateOnVersion(compare, version)) return false;
+    for (; version !== undefined; version = versions.next())
+      if (!evaluateOnVersion(compare, version)) return false;
     return true;
   } finally {
     versions.close();

@@ -97,7 +97,10 @@ describe("ReadTxn", () => {
       store.compactRevision = store.revision;
     });
     const found = "response" in result ? result.response.responses[0] : undefined;
-    expect([steps, found?.kind === "range" && formatKeyValues(found.response.kvs)]).toEqual([4, ["k0=at 24"]]);
+    expect([steps, found?.kind === "range" && formatKeyValues(found.response.kvs)]).toEqual([
+      4,
+      ["k0=at 24"],
+    ]);
   });
 
   it("fails if a revision that it names is compacted meanwhile", () => {

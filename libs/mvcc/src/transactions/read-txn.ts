@@ -147,7 +147,12 @@ export class ReadTxn implements Disposable {
         limit: limit > 0 ? Math.max(1, limit - kvs.length) : limit,
         countOnly: request.countOnly || more,
       };
-      const slice = rangeSlice(this.source.view, remainingRequest, this.source.revisions().revision, this.#budget);
+      const slice = rangeSlice(
+        this.source.view,
+        remainingRequest,
+        this.source.revisions().revision,
+        this.#budget,
+      );
       if (slice === undefined || "error" in slice) return yield* this.#readSorted(request);
       this.#budget.rows -= SEEK_ROWS;
       const { response } = slice;

@@ -80,7 +80,11 @@ describe("the limit of a response", () => {
     const storedBytes = 4 * (1 + 32 + 100);
     expect(ofTxn({ success: [get()] }, storedBytes)).toBe(4 * KEY_VALUE);
     const unreadable = {} as ResponseSizeLimits["view"];
-    const measure = { view: unreadable, revision: 5 as ResponseSizeLimits["revision"], keyValueBytesMax: 100 };
+    const measure = {
+      view: unreadable,
+      revision: 5 as ResponseSizeLimits["revision"],
+      keyValueBytesMax: 100,
+    };
     const request = deleteRequest("a", "z");
     expect(isDeletionTooLarge({ ...measure, storedBytes, responseBytesMax: 2 * storedBytes }, request)).toBe(
       false,

@@ -48,12 +48,17 @@ interface ReturnedRange {
   readonly range?: RangeRequest;
 }
 
-function isTooLarge(limits: ResponseSizeLimits, returned: readonly ReturnedRange[], putBytes: number): boolean {
+function isTooLarge(
+  limits: ResponseSizeLimits,
+  returned: readonly ReturnedRange[],
+  putBytes: number,
+): boolean {
   const { storedBytes, keyValueBytesMax, responseBytesMax } = limits;
   // A row has 32 bytes besides key and value, so a response never needs more than twice the size of the store.
   const wholeStoreBytes = 2 * storedBytes;
   let upperBoundBytes = putBytes;
-  for (const { keys } of returned) upperBoundBytes += isSingleKey(keys) ? Math.min(wholeStoreBytes, keyValueBytesMax) : wholeStoreBytes;
+  for (const { keys } of returned)
+    upperBoundBytes += isSingleKey(keys) ? Math.min(wholeStoreBytes, keyValueBytesMax) : wholeStoreBytes;
   if (upperBoundBytes <= responseBytesMax) return false;
   let bytesLeft = responseBytesMax - putBytes;
   for (const returnedRange of returned) {
@@ -64,7 +69,11 @@ function isTooLarge(limits: ResponseSizeLimits, returned: readonly ReturnedRange
 }
 
 /** Adds up the size of the key-values, and stops once it exceeds `bytesMax`. */
-function measureReturnedBytes({ view, revision }: ResponseSizeLimits, { keys, range }: ReturnedRange, bytesMax: number): number {
+function measureReturnedBytes(
+  { view, revision }: ResponseSizeLimits,
+  { keys, range }: ReturnedRange,
+  bytesMax: number,
+): number {
   const limit = range !== undefined && range.limit > 0 ? range.limit : Number.MAX_SAFE_INTEGER;
   const readRevision = range !== undefined && range.revision > 0 ? range.revision : revision;
   const stopsAtLimit = range === undefined || (range.sortOrder === "none" && !isFiltered(range));

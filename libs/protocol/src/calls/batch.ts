@@ -36,7 +36,9 @@ export function encodeBatchRequest(calls: readonly BatchCall[]): Uint8Array {
 /** The requests are views into `bytes`. @throws {DecodeError} */
 export function decodeBatchRequest(bytes: Uint8Array): BatchCall[] {
   return decodeMessage("BatchRequest", wire.BatchRequest, bytes).calls.map((call) =>
-    call.traceparent ? Object.assign(callFromWire(call), { traceparent: call.traceparent }) : callFromWire(call),
+    call.traceparent
+      ? Object.assign(callFromWire(call), { traceparent: call.traceparent })
+      : callFromWire(call),
   );
 }
 

@@ -25,7 +25,13 @@ export const NO_EPOCH = "0";
 
 const HEADER_PATTERN = /^(\d{1,16}) (\d{1,15}) (\d{1,15}) ([01]) ([\d.]{1,40})$/;
 
-export function formatWriteSequence({ client, sequence, highestAbandoned, repeatsKeys, epoch }: WriteSequence): string {
+export function formatWriteSequence({
+  client,
+  sequence,
+  highestAbandoned,
+  repeatsKeys,
+  epoch,
+}: WriteSequence): string {
   return `${client} ${sequence} ${highestAbandoned} ${repeatsKeys ? 1 : 0} ${epoch}`;
 }
 

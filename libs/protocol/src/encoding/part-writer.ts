@@ -33,7 +33,10 @@ export class PartWriter {
 
   /** Takes the only part of a message that fills it exactly. Nothing may be written after that. */
   takeOnlyPart(): Uint8Array {
-    invariant(this.#used === this.partBytes && this.#fullParts.length === 0, "the size of a message is known");
+    invariant(
+      this.#used === this.partBytes && this.#fullParts.length === 0,
+      "the size of a message is known",
+    );
     const part = this.#part;
     this.#part = EMPTY;
     return part;
@@ -97,7 +100,10 @@ export class PartWriter {
     for (let offset = 0; offset < value.length;) {
       this.#ensureSpace();
       const length = Math.min(value.length - offset, this.partBytes - this.#used);
-      this.#part.set(offset === 0 && length === value.length ? value : value.subarray(offset, offset + length), this.#used);
+      this.#part.set(
+        offset === 0 && length === value.length ? value : value.subarray(offset, offset + length),
+        this.#used,
+      );
       this.#used += length;
       offset += length;
     }

@@ -43,7 +43,8 @@ export class RecycledWriter extends BufferWriter {
   }
 
   #release(): void {
-    if (this.buf.length <= REUSED_BYTES_MAX && this.buf.length > (spareBuffer?.length ?? 0)) spareBuffer = this.buf;
+    if (this.buf.length <= REUSED_BYTES_MAX && this.buf.length > (spareBuffer?.length ?? 0))
+      spareBuffer = this.buf;
     this.buf = EMPTY;
     this.view = null;
     this.pos = 0;

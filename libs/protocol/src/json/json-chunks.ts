@@ -42,7 +42,11 @@ interface FieldRun {
   readonly isSingleOccurrence: boolean;
 }
 
-function* messageChunks(type: Type, bytes: Uint8Array, options: JsonOutputOptions): Generator<Uint8Array, void> {
+function* messageChunks(
+  type: Type,
+  bytes: Uint8Array,
+  options: JsonOutputOptions,
+): Generator<Uint8Array, void> {
   if (bytes.length <= CHUNK_BYTES) {
     yield Buffer.from(JSON.stringify(decodeToJson(type, bytes, options)));
     return;
@@ -77,7 +81,11 @@ function* messageChunks(type: Type, bytes: Uint8Array, options: JsonOutputOption
   yield Buffer.from(`${openList === undefined ? "" : "]"}${separator === "{" ? "{" : ""}}`);
 }
 
-function decodeToJson(type: Type, bytes: Uint8Array, options: JsonOutputOptions): ReturnType<typeof decodedMessageToJson> {
+function decodeToJson(
+  type: Type,
+  bytes: Uint8Array,
+  options: JsonOutputOptions,
+): ReturnType<typeof decodedMessageToJson> {
   return decodedMessageToJson(type, decodeMessage(type.name, type, bytes), options);
 }
 
@@ -98,7 +106,9 @@ function* fieldRuns(type: Type, bytes: Uint8Array): Generator<FieldRun, void> {
     const end = reader.pos;
     const extendsRun = run !== undefined && run.field === field && end - run.start <= CHUNK_BYTES;
     if (run !== undefined && !extendsRun) yield run;
-    run = extendsRun ? { ...run!, end, isSingleOccurrence: false } : { field, start, end, contentStart, isSingleOccurrence: true };
+    run = extendsRun
+      ? { ...run!, end, isSingleOccurrence: false }
+      : { field, start, end, contentStart, isSingleOccurrence: true };
   }
   if (run !== undefined) yield run;
 }

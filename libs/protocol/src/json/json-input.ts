@@ -56,9 +56,12 @@ function readMessage(type: Type, json: JsonValue, location: JsonLocation): Messa
       oneofs.add(field.partOf!);
     }
     const fieldLocation: JsonLocation = { options, path: fieldPath, depth };
-    const fieldValue = field.repeated ? readList(field, value, fieldLocation) : readValue(field, value, fieldLocation);
+    const fieldValue = field.repeated
+      ? readList(field, value, fieldLocation)
+      : readValue(field, value, fieldLocation);
     // In protobuf an empty `range_end` differs from a missing one. In JSON both mean missing, as in etcd.
-    if (field.partOf?.isProto3Optional && fieldValue instanceof Uint8Array && fieldValue.length === 0) continue;
+    if (field.partOf?.isProto3Optional && fieldValue instanceof Uint8Array && fieldValue.length === 0)
+      continue;
     message[field.name] = fieldValue;
   }
   if (strict === true && type.name === "Compare") completeCompare(message, path);

@@ -128,7 +128,8 @@ function endOfString(text: string, start: number): number {
 /** FNV-1a, continued from `hash` over a part of `text`. */
 function hashOf(hash: number, text: string, from: number, to: number): number {
   let result = hash;
-  for (let index = from; index < to; index += 1) result = Math.imul(result ^ text.charCodeAt(index), 0x01000193);
+  for (let index = from; index < to; index += 1)
+    result = Math.imul(result ^ text.charCodeAt(index), 0x01000193);
   return result;
 }
 

@@ -3,7 +3,13 @@ import { encodeBatchRequest } from "../calls/batch";
 import { declaredRpcs, rpcSchemaOf } from "../operations/declared-rpcs";
 import { parseJson, TooManyEntriesError } from "./json";
 import { findMessageType } from "./json-schema";
-import { BATCH_LISTS, hasMoreEntries, REQUEST_LISTS, WATCH_COMMAND_LISTS, type ListFields } from "./list-entries";
+import {
+  BATCH_LISTS,
+  hasMoreEntries,
+  REQUEST_LISTS,
+  WATCH_COMMAND_LISTS,
+  type ListFields,
+} from "./list-entries";
 import { etcdserverpb, quorate } from "../encoding/messages";
 
 const many = <T>(count: number, entry: T): T[] => Array<T>(count).fill(entry);

@@ -84,7 +84,9 @@ function resolveTypeName(type: string, scope: string): string | undefined {
   if (type.startsWith(".")) return type.slice(1);
   const name = scope === "" ? type : `${scope}.${type}`;
   if (findDeclaration(name) !== undefined) return name;
-  return scope === "" ? undefined : resolveTypeName(type, scope.slice(0, Math.max(0, scope.lastIndexOf("."))));
+  return scope === ""
+    ? undefined
+    : resolveTypeName(type, scope.slice(0, Math.max(0, scope.lastIndexOf("."))));
 }
 
 /** An operation of a service in the proto files. */

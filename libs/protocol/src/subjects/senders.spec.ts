@@ -1,4 +1,10 @@
-import { callerFromReplySubject, SERVICE_HEADER, serviceHeaders, parseServiceHeader, flowOfSender } from "./senders";
+import {
+  callerFromReplySubject,
+  SERVICE_HEADER,
+  serviceHeaders,
+  parseServiceHeader,
+  flowOfSender,
+} from "./senders";
 
 describe("inboxOf", () => {
   it.each([
@@ -29,7 +35,14 @@ describe("the name of a service", () => {
 
   it("is made safe where it arrives, since any client can send one", () => {
     const headers = ["Zürich", "%1B%0A<i>", "50%", "y".repeat(9000), "%20", ""];
-    expect(headers.map(parseServiceHeader)).toEqual(["Zürich", "___i_", "50_", "y".repeat(64), undefined, undefined]);
+    expect(headers.map(parseServiceHeader)).toEqual([
+      "Zürich",
+      "___i_",
+      "50_",
+      "y".repeat(64),
+      undefined,
+      undefined,
+    ]);
   });
 
   it("counts as a connection in shares, and not at all beside a user", () => {

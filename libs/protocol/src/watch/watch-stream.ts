@@ -326,7 +326,9 @@ function itemFromWire(message: quorate.api.v1.WatchItem.$Properties): WatchItem 
   throw new DecodeError("WatchItem", "its kind is not known");
 }
 
-function optionalNextSub({ nextSub }: { readonly nextSub?: number | null | undefined }): { readonly nextSub?: number } {
+function optionalNextSub({ nextSub }: { readonly nextSub?: number | null | undefined }): {
+  readonly nextSub?: number;
+} {
   return nextSub ? { nextSub } : {};
 }
 

@@ -12,11 +12,7 @@ export function isWithoutValue({ text }: StoredKey): boolean {
 
 /** True if the newest job with a chosen id has no name, given the id's keys in `ids` and `names`. */
 export function isOfUnnamedJob(idKey: StoredKey | undefined, name: StoredKey | undefined): boolean {
-  return (
-    idKey !== undefined &&
-    isWithoutValue(idKey) &&
-    idKey.createRevision > (name?.modRevision ?? 0)
-  );
+  return idKey !== undefined && isWithoutValue(idKey) && idKey.createRevision > (name?.modRevision ?? 0);
 }
 
 /** Returns the keys in `jobs` that were created together with a key in `ids`. */

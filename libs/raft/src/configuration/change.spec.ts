@@ -149,11 +149,11 @@ describe("changes with a witness", () => {
             `o${at}`,
             order.filter((id) => to.incoming.includes(id)).slice(0, to.incoming.length >> 1),
           );
-          expect([quorumsIntersect(from, to, claims), quorumsIntersect(to, to, claims), isSafeStep(from, to)]).toEqual([
-            true,
-            true,
-            true,
-          ]);
+          expect([
+            quorumsIntersect(from, to, claims),
+            quorumsIntersect(to, to, claims),
+            isSafeStep(from, to),
+          ]).toEqual([true, true, true]);
           from = to;
         }
       }),

@@ -60,7 +60,8 @@ export function changeConfiguration(
   if (!result.ok) return result;
   const { incoming, incomingObject: oldWitnessKey } = configuration;
   const next = result.configuration;
-  if (!isJoint(next) && countDifferences(incoming, next.incoming) === 0) return withWitnessKeys(next, oldWitnessKey);
+  if (!isJoint(next) && countDifferences(incoming, next.incoming) === 0)
+    return withWitnessKeys(next, oldWitnessKey);
   const newWitnessKey = next.incoming.length % 2 === 0 ? witnessKey : undefined;
   if (oldWitnessKey === undefined && newWitnessKey === undefined) return result;
   if (oldWitnessKey === newWitnessKey) return failure("object-in-use");
@@ -68,7 +69,11 @@ export function changeConfiguration(
   return withWitnessKeys({ ...next, outgoing: incoming }, newWitnessKey, oldWitnessKey);
 }
 
-function withWitnessKeys(members: Configuration, incomingObject?: string, outgoingObject?: string): ChangeResult {
+function withWitnessKeys(
+  members: Configuration,
+  incomingObject?: string,
+  outgoingObject?: string,
+): ChangeResult {
   return { ok: true, configuration: { ...members, ...pickWitnessKeys({ incomingObject, outgoingObject }) } };
 }
 
@@ -126,7 +131,8 @@ export function isSafeStep(from: Configuration, to: Configuration): boolean {
   if (!isJoint(from) && isJoint(to))
     return countDifferences(from.incoming, to.outgoing) === 0 && from.incomingObject === to.outgoingObject;
   if (from.incomingObject !== to.incomingObject) return false;
-  if (!isJoint(from) && from.incomingObject === undefined) return countDifferences(from.incoming, to.incoming) <= 1;
+  if (!isJoint(from) && from.incomingObject === undefined)
+    return countDifferences(from.incoming, to.incoming) <= 1;
   return countDifferences(from.incoming, to.incoming) === 0 && (!isJoint(to) || sameOutgoing(from, to));
 }
 

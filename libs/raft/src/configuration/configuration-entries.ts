@@ -56,6 +56,7 @@ export class ConfigurationEntries {
 
   applied(index: LogIndex): void {
     this.#applied = index;
-    if ((this.#indexes[0] ?? Infinity) <= index) this.#indexes = this.#indexes.filter((entryIndex) => entryIndex > index);
+    if ((this.#indexes[0] ?? Infinity) <= index)
+      this.#indexes = this.#indexes.filter((entryIndex) => entryIndex > index);
   }
 }

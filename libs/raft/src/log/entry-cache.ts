@@ -61,7 +61,8 @@ export class EntryCache {
    */
   truncateFrom(index: LogIndex, chainBefore: number): void {
     const keep = this.#head + Math.max(0, index - this.#first);
-    for (let position = keep; position < this.#entries.length; position += 1) this.#bytes -= entrySize(this.#entries[position]!);
+    for (let position = keep; position < this.#entries.length; position += 1)
+      this.#bytes -= entrySize(this.#entries[position]!);
     this.#entries.length = keep;
     if (index < this.#first) {
       this.#first = index;

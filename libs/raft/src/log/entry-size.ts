@@ -13,7 +13,12 @@ export function entrySize(entry: Entry): number {
 /**
  * Counts how many of `entries`, from position `start` and before `end`, fit into `bytesMax`. The first always does.
  */
-export function countEntriesThatFit(entries: readonly Entry[], start: number, end: number, bytesMax: number): number {
+export function countEntriesThatFit(
+  entries: readonly Entry[],
+  start: number,
+  end: number,
+  bytesMax: number,
+): number {
   let bytes = 0;
   for (let position = start; position < end; position += 1) {
     bytes += entrySize(entries[position]!);

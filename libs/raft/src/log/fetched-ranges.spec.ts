@@ -27,7 +27,10 @@ describe("FetchedRanges", () => {
   it("has exactly the entries of a response", () => {
     const ranges = fetched(3, LOG.slice(2, 6));
     expect(ranges.slice(logIndex(4), logIndex(5), Infinity)).toEqual(LOG.slice(3, 5));
-    expect([2, 7].map((from) => ranges.slice(logIndex(from), logIndex(9), Infinity))).toEqual([undefined, undefined]);
+    expect([2, 7].map((from) => ranges.slice(logIndex(from), logIndex(9), Infinity))).toEqual([
+      undefined,
+      undefined,
+    ]);
   });
 
   it("ignores a response that it has not asked for", () => {
@@ -40,7 +43,9 @@ describe("FetchedRanges", () => {
     ["a gap", LOG[3]!],
     ["an entry that the log has replaced", { ...LOG[2]!, term: term(2) }],
   ])("cuts a response before %s", (_, wrong) => {
-    expect(fetched(1, [...LOG.slice(0, 2), wrong]).slice(logIndex(1), logIndex(9), Infinity)).toEqual(LOG.slice(0, 2));
+    expect(fetched(1, [...LOG.slice(0, 2), wrong]).slice(logIndex(1), logIndex(9), Infinity)).toEqual(
+      LOG.slice(0, 2),
+    );
   });
 
   it("asks for an unreadable range again only after a retry", () => {

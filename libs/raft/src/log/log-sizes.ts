@@ -30,7 +30,9 @@ export class LogSizes {
   }
 
   compactTo(index: LogIndex): void {
-    const firstKept = this.#groups.findIndex((_, position) => (this.#groups[position + 1]?.first ?? Infinity) > index + 1);
+    const firstKept = this.#groups.findIndex(
+      (_, position) => (this.#groups[position + 1]?.first ?? Infinity) > index + 1,
+    );
     this.#groups = firstKept === -1 || index === Infinity ? [] : this.#groups.slice(firstKept);
   }
 

@@ -5,7 +5,8 @@ import { logLacksEntry } from "./divergence";
 import type { RaftLog } from "./raft-log";
 
 const ENTRIES = createLog([1, 1, 2, 2, 3]);
-const head = (index: number): SnapshotHead => ({ term: term(3), index: logIndex(index), chain: 7 }) as SnapshotHead;
+const head = (index: number): SnapshotHead =>
+  ({ term: term(3), index: logIndex(index), chain: 7 }) as SnapshotHead;
 
 /** Lets the log ask for the entries from `from` on, and answers with these. */
 function fetch(log: RaftLog, from: number, entries: readonly Entry[]): void {
@@ -28,7 +29,10 @@ describe("RaftLog", () => {
     ["known only within the log", (log) => log.termAt(logIndex(6))],
     ["never truncated", (log) => log.truncateFrom(logIndex(3), 0)],
     ["only committed entries are removed", (log) => log.compactTo(idAt(ENTRIES, 4), 0)],
-    ["removed entries are those in the log", (log) => log.compactTo({ term: term(1), index: logIndex(3) }, 0)],
+    [
+      "removed entries are those in the log",
+      (log) => log.compactTo({ term: term(1), index: logIndex(3) }, 0),
+    ],
     ["only beyond the commit index", (log) => log.restart(head(3))],
     ["never moves back", (log) => log.commitTo(logIndex(2))],
     ["only entries in the log are committed", (log) => log.commitTo(logIndex(6))],
@@ -57,7 +61,10 @@ describe("RaftLog", () => {
   it("frees the entries that it compacts", () => {
     const log = createRaftLog(ENTRIES, { commit: 4 });
     log.compactTo(idAt(ENTRIES, 3), 77);
-    expect([log.chainAt(logIndex(1)), log.entries(logIndex(4), logIndex(5), Infinity)]).toEqual([undefined, ENTRIES.slice(3)]);
+    expect([log.chainAt(logIndex(1)), log.entries(logIndex(4), logIndex(5), Infinity)]).toEqual([
+      undefined,
+      ENTRIES.slice(3),
+    ]);
   });
 
   it("counts the bytes of the entries that it has, and of no others", () => {

@@ -64,7 +64,9 @@ export class RaftLog {
     // state is newer. If a lost write had replaced entries, the replaced entries are back, at indexes where the state
     // has applied others. So `applied` does not prove them committed.
     const hasLostEntries = start.repairUntil !== undefined;
-    this.#commit = (hasLostEntries ? Math.min(commit, this.lastIndex) : Math.max(commit, start.applied)) as LogIndex;
+    this.#commit = (
+      hasLostEntries ? Math.min(commit, this.lastIndex) : Math.max(commit, start.applied)
+    ) as LogIndex;
     this.#configurationEntries = new ConfigurationEntries(start.tail, start.applied, this.#commit);
     invariant(this.#commit <= this.lastIndex, "only entries in the log are committed", {
       commit: this.#commit,
@@ -198,7 +200,9 @@ export class RaftLog {
   compactTo(lastRemoved: EntryId, chain: number): void {
     if (lastRemoved.index <= this.#compacted.index) return; // a newer snapshot has already replaced it
     invariant(lastRemoved.index <= this.#commit, "only committed entries are removed", { ...lastRemoved });
-    invariant(this.termAt(lastRemoved.index) === lastRemoved.term, "removed entries are those in the log", { ...lastRemoved });
+    invariant(this.termAt(lastRemoved.index) === lastRemoved.term, "removed entries are those in the log", {
+      ...lastRemoved,
+    });
     this.#termRuns.compactTo(lastRemoved.index);
     this.#cache.compactTo(lastRemoved.index, chain);
     this.#sizes.compactTo(lastRemoved.index);

@@ -7,7 +7,10 @@ describe("the election timer of a restarted member", () => {
     ["has been silent for a part of the timeout", 4, 6],
     ["has been silent for longer", 1000, 0],
   ])("refuses votes as long as a leader may count on it: it %s", (_what, silentTicks, refusingTicks) => {
-    const options = { electionTimeoutTicks: 10, ...(silentTicks === undefined ? {} : { initialLeaderlessTicks: silentTicks }) };
+    const options = {
+      electionTimeoutTicks: 10,
+      ...(silentTicks === undefined ? {} : { initialLeaderlessTicks: silentTicks }),
+    };
     const timer = new ElectionTimer(options, { prng: seededPrng(1) });
     let ticks = 0;
     for (; timer.isLeaderSticky; ticks += 1) timer.tick();

@@ -15,7 +15,10 @@ export class ElectionTimer {
   #ticksSinceLeaderContact: number;
 
   constructor(
-    { electionTimeoutTicks, initialLeaderlessTicks = 0 }: Pick<RaftOptions, "electionTimeoutTicks" | "initialLeaderlessTicks">,
+    {
+      electionTimeoutTicks,
+      initialLeaderlessTicks = 0,
+    }: Pick<RaftOptions, "electionTimeoutTicks" | "initialLeaderlessTicks">,
     dependencies: { readonly prng: Prng },
   ) {
     this.#minimumTicks = electionTimeoutTicks;

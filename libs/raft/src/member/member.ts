@@ -67,7 +67,9 @@ export class RaftMember {
     };
     this.log = new RaftLog(logOptions, start, { persistence: this.#persistence });
     this.repair = new RepairMode(start.repairUntil, start.applied);
-    this.staleCandidateGuard = new StaleCandidateGuard(STALE_CANDIDATE_TIMEOUTS * options.electionTimeoutTicks);
+    this.staleCandidateGuard = new StaleCandidateGuard(
+      STALE_CANDIDATE_TIMEOUTS * options.electionTimeoutTicks,
+    );
     this.witness = new Witness(options, this);
     this.isStateIntact = start.applied >= start.compacted.index;
     this.#term = start.hardState.term;
@@ -215,7 +217,8 @@ export class RaftMember {
    */
   learnCommitted(id: EntryId): void {
     if (id.index > this.log.commit && this.log.contains(id)) this.log.commitTo(id.index);
-    if (id.index > (this.#missingCommitted?.index ?? 0) && logLacksEntry(this.log, id)) this.#missingCommitted = id;
+    if (id.index > (this.#missingCommitted?.index ?? 0) && logLacksEntry(this.log, id))
+      this.#missingCommitted = id;
   }
 
   truncateFrom(index: LogIndex, chainBefore: number): void {

@@ -25,7 +25,10 @@ describe("Commands (§8)", () => {
     const one = established();
     one.propose("x", 2);
     one.propose("y", 0);
-    expect(one.effectsOfKind("proposal-refused").map(({ reason }) => reason)).toEqual(["wrong-term", "wrong-term"]);
+    expect(one.effectsOfKind("proposal-refused").map(({ reason }) => reason)).toEqual([
+      "wrong-term",
+      "wrong-term",
+    ]);
     expect(one.status.last.index).toBe(1);
   });
 
@@ -34,7 +37,9 @@ describe("Commands (§8)", () => {
     const id = one.propose("x");
     expect(one.effectsOfKind("proposed")).toMatchObject([{ id, index: 2, term: 1 }]);
     one.acknowledge(2, 2);
-    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries)).toMatchObject([{ index: 2, term: 1 }]);
+    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries)).toMatchObject([
+      { index: 2, term: 1 },
+    ]);
   });
 
   it("are refused while too many are uncommitted, and a refused command is never executed", () => {

@@ -167,14 +167,24 @@ describe("Removed members (§6, third issue)", () => {
     one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: logIndex(1) });
     one.tick(9);
     one.clear();
-    one.receive(3, { kind: "vote", term: term(9), last: { term: term(8), index: logIndex(9) }, transfer: false });
+    one.receive(3, {
+      kind: "vote",
+      term: term(9),
+      last: { term: term(8), index: logIndex(9) },
+      transfer: false,
+    });
     expect(one.effectsOfKind("send")).toEqual([]);
     expect(one.status).toMatchObject({ term: 1, leader: member(2) });
   });
 
   it("a leader ignores candidates and their terms", () => {
     const one = leader();
-    one.receive(3, { kind: "vote", term: term(9), last: { term: term(8), index: logIndex(9) }, transfer: false });
+    one.receive(3, {
+      kind: "vote",
+      term: term(9),
+      last: { term: term(8), index: logIndex(9) },
+      transfer: false,
+    });
     expect(one.status).toMatchObject({ role: "leader", term: 1 });
   });
 

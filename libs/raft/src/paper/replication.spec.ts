@@ -17,7 +17,9 @@ describe("Replicating at the leader (§5.3; figure 2, leaders)", () => {
     one.clear();
     one.defersWrites = true;
     one.propose("x");
-    expect(one.effectsOfKind("persist")).toMatchObject([{ entries: [{ index: 2, term: 1, type: "command" }] }]);
+    expect(one.effectsOfKind("persist")).toMatchObject([
+      { entries: [{ index: 2, term: 1, type: "command" }] },
+    ]);
     expect(
       one.sent("append").map(({ to, message }) => [to, message.previous, message.entries.length]),
     ).toEqual([
@@ -85,7 +87,11 @@ describe("Replicating at the leader (§5.3; figure 2, leaders)", () => {
     const one = leader({ terms: [1, 1, 2, 2] });
     expect(one.sent("append").find(({ to }) => to === 2)?.message.previous).toEqual({ term: 2, index: 4 });
     one.clear();
-    const outcome = { kind: "rejected", previous: logIndex(4), hint: { term: term(1), index: logIndex(2) } } as const;
+    const outcome = {
+      kind: "rejected",
+      previous: logIndex(4),
+      hint: { term: term(1), index: logIndex(2) },
+    } as const;
     one.receive(2, { kind: "append-response", term: term(3), round: 0, outcome });
     expect(one.sent("append")).toMatchObject([
       {
@@ -115,7 +121,11 @@ describe("Replicating at the leader (§5.3; figure 2, leaders)", () => {
     one.propose("x");
     one.acknowledge(2, 2);
     one.acknowledge(2, 1);
-    const outcome = { kind: "rejected", previous: logIndex(1), hint: { term: term(0), index: logIndex(0) } } as const;
+    const outcome = {
+      kind: "rejected",
+      previous: logIndex(1),
+      hint: { term: term(0), index: logIndex(0) },
+    } as const;
     one.receive(2, { kind: "append-response", term: term(1), round: 0, outcome });
     expect(one.status.peers.find(({ member: id }) => id === member(2))).toMatchObject({
       match: 2,
@@ -221,11 +231,15 @@ describe("Applying (§5.3; figure 2, all servers)", () => {
     expect(one.effectsOfKind("apply")).toEqual([]);
     one.persist();
     one.receive(2, append(createLog([1, 1]), 0, 2, { term: 1, commit: 2 }));
-    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([1, 2]);
+    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([
+      1, 2,
+    ]);
   });
 
   it("after a restart, a member applies only entries that its state machine does not hold yet", () => {
     const one = new LoneMember({ terms: [1, 1, 1], commit: 3, applied: 2 });
-    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([3]);
+    expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([
+      3,
+    ]);
   });
 });

@@ -35,7 +35,9 @@ describe("Committing entries of former terms (§5.4.2, figure 8)", () => {
   it("a leader starts its term with an empty entry, so it learns what is committed without waiting for a client", () => {
     const one = new LoneMember({ terms: [1] });
     one.elect(2);
-    expect(one.effectsOfKind("persist").at(-1)?.entries).toMatchObject([{ term: 2, index: 2, type: "empty" }]);
+    expect(one.effectsOfKind("persist").at(-1)?.entries).toMatchObject([
+      { term: 2, index: 2, type: "empty" },
+    ]);
   });
 });
 
@@ -63,7 +65,9 @@ describe("Outdated terms (§5.1)", () => {
   it("an entry that was replaced within the same turn is neither written nor acknowledged", () => {
     const one = new LoneMember({ term: 1 });
     inTurn(one, [2, first], [3, other]);
-    expect(one.effectsOfKind("persist").flatMap(({ entries }) => entries)).toMatchObject([{ term: 2, index: 1 }]);
+    expect(one.effectsOfKind("persist").flatMap(({ entries }) => entries)).toMatchObject([
+      { term: 2, index: 1 },
+    ]);
     expect(one.sent("append-response").map(({ to, message }) => [to, message.term])).toEqual([[3, 2]]);
   });
 

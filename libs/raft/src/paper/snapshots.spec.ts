@@ -127,7 +127,11 @@ describe("Sending a snapshot (§7)", () => {
     const one = new LoneMember({ log, commit: 3 });
     one.step({ kind: "compacted", at: { term: term(1), index: logIndex(3) }, chain: log[2]!.chain });
     one.elect(2);
-    const outcome = { kind: "rejected", previous: logIndex(3), hint: { term: term(0), index: logIndex(0) } } as const;
+    const outcome = {
+      kind: "rejected",
+      previous: logIndex(3),
+      hint: { term: term(0), index: logIndex(0) },
+    } as const;
     one.receive(3, { kind: "append-response", term: term(2), round: 0, outcome });
     one.tick();
     const { round } = one.sent("heartbeat")[0]!.message;

@@ -44,7 +44,10 @@ describe("a voter with the longer log", () => {
   });
 
   it("sends only entries that are on its disk", () => {
-    const voter = new LoneMember({ log: log.slice(0, 3), repairUntil: { term: term(5), index: logIndex(9) } });
+    const voter = new LoneMember({
+      log: log.slice(0, 3),
+      repairUntil: { term: term(5), index: logIndex(9) },
+    });
     voter.defersWrites = true;
     voter.receive(2, append(log, 3, 4, { term: 2, commit: 0 }));
     voter.step({ kind: "leader-lost", leader: member(2), term: term(2) });

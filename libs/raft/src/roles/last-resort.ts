@@ -64,6 +64,9 @@ export function isUnsureAbout(member: RaftMember, last: EntryId): boolean {
  *
  * @param vouches Whether a voter has granted its vote in full.
  */
-export function mayCountUnsureVotes(configuration: Configuration, vouches: (voter: MemberId) => boolean): boolean {
+export function mayCountUnsureVotes(
+  configuration: Configuration,
+  vouches: (voter: MemberId) => boolean,
+): boolean {
   return isJoint(configuration) && intersectsEveryQuorum(configuration, vouches);
 }

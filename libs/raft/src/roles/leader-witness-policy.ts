@@ -57,7 +57,8 @@ export class LeaderWitnessPolicy {
       object: objectState,
       claims: new Map(witness.claims),
       stopping: [...this.#stoppingUntil].flatMap(([member, until]) => (this.#now < until ? member : [])),
-      isChangeFinished: barrierIndex !== undefined && incoming.every((voter) => this.#durableIndexOf(voter) >= barrierIndex),
+      isChangeFinished:
+        barrierIndex !== undefined && incoming.every((voter) => this.#durableIndexOf(voter) >= barrierIndex),
       isRenewalDue:
         !isJoint(configuration) && (objectState === "missing" || this.#ticksKeptUp >= witness.renewalTicks),
     };
@@ -121,7 +122,9 @@ export class LeaderWitnessPolicy {
   /** Whether a voter responds, and has had no time yet to report what its log holds. */
   #isNew(voter: MemberId): boolean {
     const since = this.#unknownSince.get(voter) ?? this.#now;
-    return this.#isPresent(voter) && this.#durableIndexOf(voter) === 0 && this.#now - since < this.#toTicks(1);
+    return (
+      this.#isPresent(voter) && this.#durableIndexOf(voter) === 0 && this.#now - since < this.#toTicks(1)
+    );
   }
 
   #isPresent(voter: MemberId): boolean {
@@ -131,7 +134,10 @@ export class LeaderWitnessPolicy {
 
   /** Whether a voter responds, and has stored all entries that are so many election timeouts old. */
   #keepsUp(voter: MemberId, timeouts: number): boolean {
-    return this.#isPresent(voter) && this.#durableIndexOf(voter) >= (this.#lastIndexes[this.#toTicks(timeouts)] ?? 0);
+    return (
+      this.#isPresent(voter) &&
+      this.#durableIndexOf(voter) >= (this.#lastIndexes[this.#toTicks(timeouts)] ?? 0)
+    );
   }
 
   #durableIndexOf(voter: MemberId): LogIndex {

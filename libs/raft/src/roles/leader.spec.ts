@@ -49,7 +49,9 @@ describe("a leader", () => {
       leader().step({ kind: "propose-configuration", id: 1, expectedTerm: term(2), data }),
     ).toThrow("leader's own");
     const configuration = { incoming: [], outgoing: [], learners: [] };
-    expect(() => leader().step({ kind: "applied", index: logIndex(4), configuration })).toThrow("has a voter");
+    expect(() => leader().step({ kind: "applied", index: logIndex(4), configuration })).toThrow(
+      "has a voter",
+    );
   });
 
   it.each([
@@ -100,16 +102,28 @@ describe("a leader that sends a snapshot", () => {
     const { one, transfer } = sending();
     one.step({ kind: "snapshot-closed", to: member(3), transfer: transfer - earlier });
     beat(one, 3, true);
-    expect(one.effectsOfKind("open-snapshot").filter((open) => open.transfer !== transfer)).toHaveLength(opened);
-    expect([one.effectsOfKind("open-snapshot").length, one.effectsOfKind("close-snapshot")]).toEqual([opened, []]);
+    expect(one.effectsOfKind("open-snapshot").filter((open) => open.transfer !== transfer)).toHaveLength(
+      opened,
+    );
+    expect([one.effectsOfKind("open-snapshot").length, one.effectsOfKind("close-snapshot")]).toEqual([
+      opened,
+      [],
+    ]);
   });
 
   it("gives up a view that its log no longer continues", () => {
     const { one, transfer } = sending(2);
-    one.step({ kind: "compacted", at: { term: term(1), index: logIndex(3) }, chain: createLog([1, 1, 1])[2]!.chain });
+    one.step({
+      kind: "compacted",
+      at: { term: term(1), index: logIndex(3) },
+      chain: createLog([1, 1, 1])[2]!.chain,
+    });
     beat(one, 3, true);
     beat(one, 3, true);
-    expect([one.sent("install-snapshot"), one.effectsOfKind("close-snapshot")]).toMatchObject([[], [{ transfer }]]);
+    expect([one.sent("install-snapshot"), one.effectsOfKind("close-snapshot")]).toMatchObject([
+      [],
+      [{ transfer }],
+    ]);
   });
 
   it("keeps four times as much log for the receiver, and asks for each compaction once", () => {

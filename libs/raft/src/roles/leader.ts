@@ -213,7 +213,11 @@ export class LeaderRole implements RoleBehaviour {
     if (isJoint(this.#member.configuration) && this.#mayReconfigure) {
       this.#append("configuration", EMPTY_BYTES); // ends the joint configuration as soon as possible
     }
-    if (this.witnessPolicy?.needsBarrier === true && this.#mayReconfigure && this.#member.transfer.to === undefined)
+    if (
+      this.witnessPolicy?.needsBarrier === true &&
+      this.#mayReconfigure &&
+      this.#member.transfer.to === undefined
+    )
       this.witnessPolicy.barrierAppended(this.#append("empty", EMPTY_BYTES).index);
     const startsReadRound = this.#established && this.#reads.needsRound;
     if (startsReadRound || this.#heartbeatDue) {

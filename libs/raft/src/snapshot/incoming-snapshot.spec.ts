@@ -98,7 +98,10 @@ describe("a member that is offered a snapshot", () => {
     const one = fetching();
     one.receive(2, append(LOG, 2, 5, { term: 1, commit: 2 }));
     stage(one);
-    expect([one.effectsOfKind("discard-snapshot").length, one.effectsOfKind("install-snapshot")]).toEqual([1, []]);
+    expect([one.effectsOfKind("discard-snapshot").length, one.effectsOfKind("install-snapshot")]).toEqual([
+      1,
+      [],
+    ]);
   });
 
   it.each([true, false])(
@@ -125,7 +128,11 @@ describe("a member that is offered a snapshot", () => {
     one.receive(2, append(LOG, 2, 6, { term: 1, commit: 6 }));
     one.step({ kind: "snapshot-wanted" });
     stage(one);
-    expect([one.status.applied, one.effectsOfKind("install-snapshot"), needsSnapshot(one)]).toEqual([6, [], true]);
+    expect([one.status.applied, one.effectsOfKind("install-snapshot"), needsSnapshot(one)]).toEqual([
+      6,
+      [],
+      true,
+    ]);
   });
 
   it("compacts a log that contains the snapshot, and keeps its later entries", () => {

@@ -44,7 +44,10 @@ export class LogCompaction {
     this.#durablyApplied = index;
     const limitByEntries = Math.min(index, retention.index) - options.logKeepEntries;
     const bytesMax = options.logKeepBytesMax * (retention.isForSnapshot ? SNAPSHOT_BYTES_FACTOR : 1);
-    const limitByPeers = Math.max(retention.index, log.firstWithin(stateBytes * RETAINED_FRACTION_OF_STATE) - 1);
+    const limitByPeers = Math.max(
+      retention.index,
+      log.firstWithin(stateBytes * RETAINED_FRACTION_OF_STATE) - 1,
+    );
     const limitByBytes = Math.min(log.firstWithin(bytesMax) - 1, limitByPeers);
     // In repair mode the applied index may be ahead of the log and of its durable part.
     const upTo = Math.min(index, log.commit, log.durable, Math.max(limitByEntries, limitByBytes)) as LogIndex;

@@ -44,7 +44,9 @@ export class Inflights {
   /** True if the link's speed explains why the oldest append has no response yet. */
   get mayStillArrive(): boolean {
     const oldest = this.#sent.peek();
-    return oldest !== undefined && this.#tick - oldest.tick < this.congestionWindow.timeoutTicksFor(this.#bytes);
+    return (
+      oldest !== undefined && this.#tick - oldest.tick < this.congestionWindow.timeoutTicksFor(this.#bytes)
+    );
   }
 
   tick(): void {

@@ -33,7 +33,8 @@ export class CongestionWindow {
    */
   recordAck(bytesInFlight: number, ticks: number): void {
     // So few bytes make no queue. If they take long, the link is long or the disk is slow, and a smaller window wouldn't help.
-    if (bytesInFlight <= 2 * this.bytesMin || ticks < this.#baseRoundTripTicks) this.#baseRoundTripTicks = ticks;
+    if (bytesInFlight <= 2 * this.bytesMin || ticks < this.#baseRoundTripTicks)
+      this.#baseRoundTripTicks = ticks;
     // The response may have come just before the next tick.
     const estimatedBytes = (bytesInFlight * this.#windowTicks) / (ticks + 1);
     this.#bytes = Math.max(estimatedBytes, ticks < this.#windowTicks ? this.#bytes : this.bytesMin);
@@ -41,7 +42,10 @@ export class CongestionWindow {
 
   /** Returns twice the ticks that `bytesInFlight` are expected to need. */
   timeoutTicksFor(bytesInFlight: number): number {
-    return Math.min(Math.floor((2 * bytesInFlight * this.#windowTicks) / this.#bytes), RESPONSE_TIMEOUT_TICKS_MAX);
+    return Math.min(
+      Math.floor((2 * bytesInFlight * this.#windowTicks) / this.#bytes),
+      RESPONSE_TIMEOUT_TICKS_MAX,
+    );
   }
 
   get #windowTicks(): number {

@@ -214,7 +214,8 @@ export class Peer {
   /** The view `transfer` is open, and `view` is its position. */
   snapshotOpened(transfer: number, view: StateView): void {
     const progress = this.#progress;
-    if (progress.state === "snapshot" && progress.transfer === transfer) this.#progress = { ...progress, at: view };
+    if (progress.state === "snapshot" && progress.transfer === transfer)
+      this.#progress = { ...progress, at: view };
   }
 
   snapshotOffered(): void {

@@ -3,7 +3,12 @@ import { Tracker } from "./tracker";
 
 const voters = (...ids: number[]) => ({ incoming: ids.map(member), outgoing: [], learners: [] });
 const tracker = (): Tracker =>
-  new Tracker(member(1), voters(1, 2, 3, 4), { messagesMax: 9, bytesMax: 100, pacedBytesMin: 10 }, logIndex(9));
+  new Tracker(
+    member(1),
+    voters(1, 2, 3, 4),
+    { messagesMax: 9, bytesMax: 100, pacedBytesMin: 10 },
+    logIndex(9),
+  );
 
 describe("Tracker", () => {
   it("names the voter with the longest log, unless that needs a snapshot", () => {

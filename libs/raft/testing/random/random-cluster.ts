@@ -186,14 +186,19 @@ export class RandomCluster {
       this.step(member, { kind: "unreachable", member: randomPick(prng, this.members).id });
     else if (choice < 72) this.crashes.retire(member);
     else if (randomChance(prng, mix.diskSpeed) && !this.#isSuspended(this.#stalledUntil, member))
-      for (let left = randomInteger(prng, 1, 8); left > 0 && !this.#failed; left -= 1) this.#completeRandomIo(member);
+      for (let left = randomInteger(prng, 1, 8); left > 0 && !this.#failed; left -= 1)
+        this.#completeRandomIo(member);
   }
 
   /** Changes the membership, sometimes together with a fault. By chance alone, a change, a member in a rare state and a partition would hardly ever coincide. */
   #change(member: SimulatedMember): void {
     const { prng } = this;
     const { established, configuration } = member.raft.status();
-    if (established && this.#partitionAtStep < this.#steps && randomChance(prng, this.mix.faultDuringChange)) {
+    if (
+      established &&
+      this.#partitionAtStep < this.#steps &&
+      randomChance(prng, this.mix.faultDuringChange)
+    ) {
       const id = randomPick(prng, configuration.incoming);
       this.#injectFaultDuringChange(this.members.find((each) => each.id === id)!);
     }
@@ -203,7 +208,8 @@ export class RandomCluster {
   #injectFaultDuringChange(victim: SimulatedMember): void {
     const blocksApply = randomChance(this.prng, 0.5);
     // A repair is over in a few steps.
-    this.#partitionAtStep = this.#steps + randomInteger(this.prng, 1, blocksApply ? CHANGE_STEPS : CHANGE_STEPS / 10);
+    this.#partitionAtStep =
+      this.#steps + randomInteger(this.prng, 1, blocksApply ? CHANGE_STEPS : CHANGE_STEPS / 10);
     if (blocksApply) return victim.failNextEntry();
     if (!victim.running) return;
     this.crashes.crash(victim, 0.8);

@@ -104,8 +104,10 @@ function expectBlockedClusterDecides(cluster: SettlingCluster, leader: Simulated
   drain(cluster, members);
   for (const member of members) member.crash();
   if (cluster.failed) return;
-  if (runUntilCommit(cluster, members) !== undefined) cluster.occurrences.record("decided while all are held");
-  else if (!cluster.failed) cluster.checker.recordViolation("liveness", "no decision while all members are held");
+  if (runUntilCommit(cluster, members) !== undefined)
+    cluster.occurrences.record("decided while all are held");
+  else if (!cluster.failed)
+    cluster.checker.recordViolation("liveness", "no decision while all members are held");
 }
 
 /**
@@ -115,7 +117,9 @@ function expectBlockedClusterDecides(cluster: SettlingCluster, leader: Simulated
 function randomMinority(cluster: SettlingCluster): SimulatedMember[] {
   const { prng, members, checker, crashes } = cluster;
   const { index, configuration } = checker.newest;
-  const informedMembers = members.filter((member) => member.disk.durableCommit >= index && !crashes.isRetired(member));
+  const informedMembers = members.filter(
+    (member) => member.disk.durableCommit >= index && !crashes.isRetired(member),
+  );
   if (crashes.isChanging || !isQuorum(configuration, idsOf(informedMembers))) return [];
   const stopped: SimulatedMember[] = [];
   const voters = members.filter(({ id }) => membersOf(configuration).includes(id));
@@ -131,7 +135,10 @@ function randomMinority(cluster: SettlingCluster): SimulatedMember[] {
  *
  * @returns The leader, if it has committed that command.
  */
-function runUntilCommit(cluster: SettlingCluster, active: readonly SimulatedMember[]): SimulatedMember | undefined {
+function runUntilCommit(
+  cluster: SettlingCluster,
+  active: readonly SimulatedMember[],
+): SimulatedMember | undefined {
   const members = active.filter((member) => !cluster.crashes.isRetired(member));
   for (const member of members) if (!member.running) cluster.start(member);
   const findLeader = (): SimulatedMember | undefined =>

@@ -2,7 +2,12 @@ import { randomBytes } from "node:crypto";
 import { networkInterfaces } from "node:os";
 import { systemClock, messageOf } from "@quorate/base";
 import { FILE_DESCRIPTORS, type Logger } from "@quorate/telemetry";
-import { DirectConnections, isWildcardAddress, TcpChannels, type TcpChannelsOptions } from "@quorate/transport";
+import {
+  DirectConnections,
+  isWildcardAddress,
+  TcpChannels,
+  type TcpChannelsOptions,
+} from "@quorate/transport";
 import { hasOneReceiver, isAllowedReplySubject } from "@quorate/wire";
 
 const SECRET_BYTES = 24;
@@ -41,19 +46,25 @@ export function directLinkAddresses(setting: string, hosts: DirectHosts | undefi
   const [, host, port] = /^(?:(.*):)?(\d+)$/.exec(setting) ?? [];
   const configuredHost = host?.replace(/^\[|\]$/g, "");
   // An address that isn't local reaches this member through NAT or a published port. It is advertised, but can't be bound.
-  const canBind = configuredHost !== undefined && (isWildcardAddress(configuredHost) || isOwnAddress(configuredHost));
+  const canBind =
+    configuredHost !== undefined && (isWildcardAddress(configuredHost) || isOwnAddress(configuredHost));
   return {
     listen: {
       host: canBind ? configuredHost : hosts?.listen,
       port: Number(port ?? 0),
       isEncrypted: hosts?.isEncrypted,
     },
-    advertisedHosts: configuredHost === undefined || isWildcardAddress(configuredHost) ? hosts?.advertised : [configuredHost],
+    advertisedHosts:
+      configuredHost === undefined || isWildcardAddress(configuredHost)
+        ? hosts?.advertised
+        : [configuredHost],
   };
 }
 
 function isOwnAddress(host: string): boolean {
-  return Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host));
+  return Object.values(networkInterfaces()).some((addresses) =>
+    addresses?.some(({ address }) => address === host),
+  );
 }
 
 /** Returns the direct connections of a service that only connects to members. */
@@ -61,7 +72,10 @@ export function createClientDirectLink(): DirectConnections {
   return createDirectConnections({ listen: undefined }, () => undefined);
 }
 
-function createDirectConnections(options: TcpChannelsOptions, cannotListen: (error: Error) => void): DirectConnections {
+function createDirectConnections(
+  options: TcpChannelsOptions,
+  cannotListen: (error: Error) => void,
+): DirectConnections {
   return new DirectConnections(
     { hasOneReceiver, acceptsReply: isAllowedReplySubject },
     {

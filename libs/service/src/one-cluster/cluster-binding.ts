@@ -100,7 +100,9 @@ export class ClusterBinding implements ClusterScope {
           resolve();
           poll();
         };
-        timer = isChoosing ? clock.setTimer(CHOOSING_ROUND_MS, endRound) : setAlignedTimer(clock, WATCHING_ROUND_MS, endRound);
+        timer = isChoosing
+          ? clock.setTimer(CHOOSING_ROUND_MS, endRound)
+          : setAlignedTimer(clock, WATCHING_ROUND_MS, endRound);
       };
       poll();
     });
@@ -117,7 +119,14 @@ export class ClusterBinding implements ClusterScope {
     if (notice?.lineage === undefined) return;
     const { sender, member, leader, lineage, isUnused = false } = notice;
     const name = member?.name ?? hexId(sender);
-    const memberNotice = { sender, name, lineage, hasLeader: leader !== undefined, isUnused, round: this.#round };
+    const memberNotice = {
+      sender,
+      name,
+      lineage,
+      hasLeader: leader !== undefined,
+      isUnused,
+      round: this.#round,
+    };
     this.#notices.set(`${identityText(lineage)}/${sender}`, memberNotice);
   }
 
@@ -149,7 +158,10 @@ export class ClusterBinding implements ClusterScope {
       ),
     );
     for (const other of notices)
-      if (!ownNotices.includes(other) && ownNotices.some(({ hasLeader, round }) => hasLeader && round >= other.round))
+      if (
+        !ownNotices.includes(other) &&
+        ownNotices.some(({ hasLeader, round }) => hasLeader && round >= other.round)
+      )
         this.#concurrentClusters.add(identityText(other.lineage));
     // An unrelated cluster may be a member that started on an empty disk. It must not take the place of one that has served, unless an
     // operator has just made it by a restore or by force.
@@ -159,8 +171,11 @@ export class ClusterBinding implements ClusterScope {
       !supersedes(ownLineage, lineage);
     const mayLeave =
       ownNotices.length === 0 &&
-      (!this.#hasHadLeader || this.options.followsUnrelated === true || others.every(isDeliberateReplacement));
-    const next = successor ?? (mayLeave && this.#round >= MISSED_ROUNDS_MAX ? commonCluster(others) : undefined);
+      (!this.#hasHadLeader ||
+        this.options.followsUnrelated === true ||
+        others.every(isDeliberateReplacement));
+    const next =
+      successor ?? (mayLeave && this.#round >= MISSED_ROUNDS_MAX ? commonCluster(others) : undefined);
     const { replaced } = this.dependencies;
     if (this.#isReplaced) return;
     if (next !== undefined && replaced !== undefined) {

@@ -37,7 +37,11 @@ const LEADER_SUBJECT = /^q\.[^.]+\.leader$/;
  * @param isNode True for a raft-node. It reports other clusters, so it receives their leader notices, and may request their members' status.
  * @param directLink Its messages need no cluster header, because only a message with the header can open a direct connection. So a put costs nothing extra.
  */
-export function withinCluster(scope: ClusterScope, isNode: boolean, directLink?: DirectLinkProvider): DirectLinkProvider {
+export function withinCluster(
+  scope: ClusterScope,
+  isNode: boolean,
+  directLink?: DirectLinkProvider,
+): DirectLinkProvider {
   return combineDirectLinks(directLink, { wrap: (link) => new ClusterLink(link, scope, isNode) });
 }
 
@@ -101,7 +105,11 @@ class ClusterLink extends LinkLayer implements BrokerLink {
   #receiveIfOwnCluster(message: LinkMessage, receive: LinkReceiver): void {
     if (message.headers?.[CLUSTER_HEADER] === undefined) return receive(message);
     const { [CLUSTER_HEADER]: senderCluster, ...otherHeaders } = message.headers;
-    if (senderCluster !== this.#clusterHeader?.[CLUSTER_HEADER] && !this.#accepts(parseIdentity(senderCluster))) return;
+    if (
+      senderCluster !== this.#clusterHeader?.[CLUSTER_HEADER] &&
+      !this.#accepts(parseIdentity(senderCluster))
+    )
+      return;
     // The cluster header is removed, because receivers treat any message with headers as traced.
     const headers = Object.keys(otherHeaders).length === 0 ? undefined : otherHeaders;
     const { subject, payload, reply } = message;

@@ -22,7 +22,9 @@ export async function serveOneCluster(
         : "the cluster is silent, and another one of the same name has a leader: starting again for that one",
       { clusterId: clusterIdentity.clusterId },
     );
-    running = running.then((previous) => previous.stop()).then(() => start(createBinding(clusterIdentity), !isSuccessor));
+    running = running
+      .then((previous) => previous.stop())
+      .then(() => start(createBinding(clusterIdentity), !isSuccessor));
     running.catch((error: unknown) => failed(asError(error)));
   };
   const createBinding = (clusterIdentity?: ClusterIdentity): ClusterBinding =>

@@ -159,7 +159,11 @@ describe("a replicated membership", () => {
     const removed = apply(three, { kind: "remove", id: idOf(2) });
     const refound = { kind: "refound", clusterId: 0xen, member: memberOf(2) } as const;
     expect(apply(removed, refound)).toMatchObject({ members: [memberOf(2)], removed: [1n, 3n] });
-    expect(apply(EMPTY_MEMBERSHIP, refound)).toMatchObject({ isBootstrapped: true, members: [memberOf(2)], removed: [] });
+    expect(apply(EMPTY_MEMBERSHIP, refound)).toMatchObject({
+      isBootstrapped: true,
+      members: [memberOf(2)],
+      removed: [],
+    });
   });
 
   const withLearner = apply(three, add(4, { learner: true }));

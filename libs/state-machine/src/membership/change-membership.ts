@@ -97,7 +97,10 @@ function applyChange(membership: Membership, change: MembershipChange): Membersh
     case "publish": {
       const member = findMember(membership, change.id);
       if (member === undefined) return failed("member-not-found");
-      return { ok: true, membership: withMember(membership, withPublishedAttributes(member, membership, change)) };
+      return {
+        ok: true,
+        membership: withMember(membership, withPublishedAttributes(member, membership, change)),
+      };
     }
     case "raise-version":
       if (change.version <= membership.clusterVersion) return { ok: true, membership };
@@ -251,14 +254,18 @@ function retireWitnessKeys(membership: Membership): Membership {
   const witnessKeys = [...witness.formerObjects, configuration.outgoingObject, configuration.incomingObject];
   return {
     ...membership,
-    witness: { formerObjects: witnessKeys.filter((object) => object !== undefined).slice(-REMEMBERED_WITNESS_KEYS) },
+    witness: {
+      formerObjects: witnessKeys.filter((object) => object !== undefined).slice(-REMEMBERED_WITNESS_KEYS),
+    },
   };
 }
 
 function retireOutgoingWitnessKey(membership: Membership): Membership {
   const { witness, configuration } = membership;
   if (witness === undefined || configuration.outgoingObject === undefined) return membership;
-  const formerObjects = [...witness.formerObjects, configuration.outgoingObject].slice(-REMEMBERED_WITNESS_KEYS);
+  const formerObjects = [...witness.formerObjects, configuration.outgoingObject].slice(
+    -REMEMBERED_WITNESS_KEYS,
+  );
   return { ...membership, witness: { ...witness, formerObjects } };
 }
 
@@ -276,7 +283,9 @@ function applyRecovery(
   const votingSites: readonly (string | undefined)[] = sites.length > 0 ? sites : [source.site];
   const keepsVoters = sites.length === 0 && !standbys.includes(listed);
   const shallVote = (candidate: ClusterMember): boolean =>
-    keepsVoters ? !standbys.includes(candidate) && candidate.id !== former.interimVoter : votingSites.includes(candidate.site);
+    keepsVoters
+      ? !standbys.includes(candidate) && candidate.id !== former.interimVoter
+      : votingSites.includes(candidate.site);
   const membership = withOnlyVoter({ ...former, members: [source, ...others] }, source, shallVote);
   // Data at another address may be a copy for staging. It must not delete the witness objects, which the original cluster still needs.
   const mayBeCopy = !listed.peerUrls.some((url) => source.peerUrls.includes(url));

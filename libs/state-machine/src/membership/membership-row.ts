@@ -122,7 +122,9 @@ export function decodeMembership(bytes: Uint8Array): Membership {
       ...pickWitnessKeys(row.witness ?? {}),
     },
     changes: row.changes.map(parseHexId),
-    ...(row.departures && { departures: row.departures.map((departure) => ({ ...departure, id: parseMemberId(departure.id) })) }),
+    ...(row.departures && {
+      departures: row.departures.map((departure) => ({ ...departure, id: parseMemberId(departure.id) })),
+    }),
     ...(row.witness && { witness: pickWitnessSetting(row.witness) }),
     ...(row.isUnused && { isUnused: true }),
     ...(row.interimVoter !== undefined && { interimVoter: parseMemberId(row.interimVoter) }),

@@ -61,7 +61,10 @@ export function revisionAfterOldFailover(revision: number, { at }: OldFailover):
   const lowestSafeRevision = revision + 1e9;
   const microseconds = (at - 1_767_225_600_000) * 1000;
   if (microseconds >= lowestSafeRevision && microseconds <= 2 ** 51) return microseconds;
-  return Math.min(lowestSafeRevision + ((((microseconds - lowestSafeRevision) % 1e9) + 1e9) % 1e9), Number.MAX_SAFE_INTEGER);
+  return Math.min(
+    lowestSafeRevision + ((((microseconds - lowestSafeRevision) % 1e9) + 1e9) % 1e9),
+    Number.MAX_SAFE_INTEGER,
+  );
 }
 
 /**
@@ -75,7 +78,11 @@ export function afterOldFailover<
 >(
   membership: Membership,
   { id, clusterId }: OldFailover,
-  withOnlyVoter: (membership: Membership, source: Member, shallVote: (member: Member) => boolean) => Membership,
+  withOnlyVoter: (
+    membership: Membership,
+    source: Member,
+    shallVote: (member: Member) => boolean,
+  ) => Membership,
 ): Membership | undefined {
   const source = membership.members.find((member) => member.id === id);
   return source && { ...withOnlyVoter(membership, source, ({ site }) => site === source.site), clusterId };

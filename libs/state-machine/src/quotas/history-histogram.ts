@@ -47,7 +47,10 @@ export class HistoryHistogram {
     const { flatBuckets } = this;
     let smallest = 0;
     for (let offset = 2; offset + 2 < flatBuckets.length; offset += 2)
-      if (flatBuckets[offset + 1]! + flatBuckets[offset + 3]! < flatBuckets[smallest + 1]! + flatBuckets[smallest + 3]!)
+      if (
+        flatBuckets[offset + 1]! + flatBuckets[offset + 3]! <
+        flatBuckets[smallest + 1]! + flatBuckets[smallest + 3]!
+      )
         smallest = offset;
     flatBuckets[smallest + 3]! += flatBuckets[smallest + 1]!;
     this.#drop(smallest);
@@ -55,7 +58,8 @@ export class HistoryHistogram {
 
   #drop(bucketOffset: number): void {
     const { flatBuckets } = this;
-    for (let offset = bucketOffset + 2; offset < flatBuckets.length; offset += 1) flatBuckets[offset - 2] = flatBuckets[offset]!;
+    for (let offset = bucketOffset + 2; offset < flatBuckets.length; offset += 1)
+      flatBuckets[offset - 2] = flatBuckets[offset]!;
     flatBuckets.pop();
     flatBuckets.pop();
   }

@@ -13,5 +13,7 @@ export const LAST_STATUS_BYTES = 4096;
 
 /** True if a Kubernetes API server wrote the value. Kubernetes updates an object before it deletes it. So a full prefix must accept some such updates, or it could never be emptied. */
 export function isKubernetesObject(value: Uint8Array): boolean {
-  return KUBERNETES_VALUE_PREFIXES.some((start) => compareBytes(value.subarray(0, start.length), start) === 0);
+  return KUBERNETES_VALUE_PREFIXES.some(
+    (start) => compareBytes(value.subarray(0, start.length), start) === 0,
+  );
 }

@@ -34,7 +34,8 @@ export class PrefixTable<Value> {
   longestMatch(key: Uint8Array): PrefixEntry<Value> | undefined {
     const isLong = key.length > QUOTA_PREFIX_BYTES_MAX;
     const name = binaryString(isLong ? key.subarray(0, QUOTA_PREFIX_BYTES_MAX) : key);
-    if (this.#lastMatch?.name !== name) this.#lastMatch = { name, entry: this.#longestMatch(name, this.#countUpTo(name)) };
+    if (this.#lastMatch?.name !== name)
+      this.#lastMatch = { name, entry: this.#longestMatch(name, this.#countUpTo(name)) };
     return this.#lastMatch.entry;
   }
 

@@ -121,7 +121,9 @@ export class QuotaAccount {
     const shrinks = -growth.bytes >= (isFarAbove ? growth.written : 1);
     const mayMarkDeletion =
       updatesObject && growth.bytes > 0 && growth.bytes <= DELETION_TIMESTAMP_BYTES && !isFarAbove;
-    return shrinks || mayMarkDeletion ? undefined : this.exceededError("historyBytes", history, growth.written);
+    return shrinks || mayMarkDeletion
+      ? undefined
+      : this.exceededError("historyBytes", history, growth.written);
   }
 
   exceededError(name: QuotaExceededError["name"], use: number, added: number): QuotaExceededError {

@@ -22,7 +22,12 @@ export interface QuotaRequester {
 }
 
 /** Lists the quotas that match the query and that the caller may see. */
-export function quotaPage(accounts: Accounts, query: QuotaQuery, requester: QuotaRequester, revisions: StoreRevisions): QuotaPage {
+export function quotaPage(
+  accounts: Accounts,
+  query: QuotaQuery,
+  requester: QuotaRequester,
+  revisions: StoreRevisions,
+): QuotaPage {
   const limit = query.limit > 0 ? Math.min(query.limit, PAGE_QUOTAS_MAX) : PAGE_QUOTAS_MAX;
   const quotas: Quota[] = [];
   let bytes = 0;
@@ -38,7 +43,10 @@ export function quotaPage(accounts: Accounts, query: QuotaQuery, requester: Quot
   return { revision: revisions.revision, quotas, next: EMPTY_BYTES };
 }
 
-function* matchingAccounts({ prefixes, users }: Accounts, { prefix, user, from }: QuotaQuery): Generator<QuotaAccount> {
+function* matchingAccounts(
+  { prefixes, users }: Accounts,
+  { prefix, user, from }: QuotaQuery,
+): Generator<QuotaAccount> {
   const isAll = prefix.length === 0 && user === "";
   const isAtUsers = from[0] === PAGE_TOKEN_TAGS.user;
   const first = from.subarray(1);

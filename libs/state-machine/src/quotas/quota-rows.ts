@@ -82,7 +82,9 @@ export function tryDecodeQuotaRow(key: Uint8Array, row: Uint8Array): QuotaDefini
   const kind = (["prefix", "user"] as const).find((candidate) =>
     equalBytes(key.subarray(0, ACCOUNT_ROW_PREFIXES[candidate].length), ACCOUNT_ROW_PREFIXES[candidate]),
   );
-  return kind && decodeAccount(kind, copyBytes(key.subarray(ACCOUNT_ROW_PREFIXES[kind].length)), row).definition;
+  return (
+    kind && decodeAccount(kind, copyBytes(key.subarray(ACCOUNT_ROW_PREFIXES[kind].length)), row).definition
+  );
 }
 
 export function storedOwners(view: StateView): (readonly [id: LeaseId, user: Uint8Array])[] {
@@ -106,7 +108,8 @@ function decodeAccount(kind: QuotaAccount["kind"], name: Uint8Array, row: Uint8A
   account.keys = readNumber();
   account.peakBytes = readNumber();
   account.overdraft = readNumber();
-  for (let bucketsLeft = readNumber(); bucketsLeft > 0; bucketsLeft -= 1) account.history.flatBuckets.push(readNumber(), readNumber());
+  for (let bucketsLeft = readNumber(); bucketsLeft > 0; bucketsLeft -= 1)
+    account.history.flatBuckets.push(readNumber(), readNumber());
   if (offset + 8 < row.length) account.firstUncountedKey = copyBytes(row.subarray(offset + 8));
   return account;
 }

@@ -114,11 +114,13 @@ function validateLimits(limits: QuotaLimits, subject: "prefix" | "user"): string
   const appliesToSubject = (name: QuotaLimitName): boolean => ["both", subject].includes(LIMITS[name].of);
   const applicableLabels = QUOTA_LIMIT_NAMES.filter(appliesToSubject).map((name) => LIMITS[name].label);
   const setLimitNames = QUOTA_LIMIT_NAMES.filter((name) => limits[name] !== undefined);
-  if (setLimitNames.length === 0) return `the quota of a ${subject} needs one of these limits: ${applicableLabels.join(", ")}`;
+  if (setLimitNames.length === 0)
+    return `the quota of a ${subject} needs one of these limits: ${applicableLabels.join(", ")}`;
   for (const name of setLimitNames) {
     const { label } = LIMITS[name];
     const limit = limits[name]!;
-    if (!appliesToSubject(name)) return `a ${subject} has no limit of ${label}, only of ${applicableLabels.join(", ")}`;
+    if (!appliesToSubject(name))
+      return `a ${subject} has no limit of ${label}, only of ${applicableLabels.join(", ")}`;
     if (limit < 1) return `the limit of ${label} must be at least 1; for no limit, leave it out`;
     if (limit > QUOTA_LIMIT_MAX)
       return `the limit of ${label} may be at most ${QUOTA_LIMIT_MAX}; for no limit, leave it out`;

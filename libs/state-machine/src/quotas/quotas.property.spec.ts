@@ -128,7 +128,8 @@ function noteVersions(model: ReadonlyMap<string, Modelled>, before: Sizes, event
     const key = binaryString(kv.key);
     const bytes = sizes.get(key) ?? 0;
     for (const [name, { versions }] of model)
-      if (bytes > 0 && key.startsWith(name)) versions.push({ revision: main, bytes: bytes + VERSION_OVERHEAD_BYTES });
+      if (bytes > 0 && key.startsWith(name))
+        versions.push({ revision: main, bytes: bytes + VERSION_OVERHEAD_BYTES });
     sizes.set(key, kind === "put" ? kv.key.length + kv.value.length : 0);
   }
 }

@@ -85,7 +85,9 @@ export class Quotas implements KeySizeListener {
     if (command.user !== "" && !auth.users.has(command.user)) return { code: "user-not-found" };
     if (existing === undefined && this.prefixes.size + this.users.size >= QUOTAS_MAX)
       return { code: "too-many-quotas" };
-    return this.#set(existing ?? this.#createAccount(command, store.view), command).toQuota(store.compactRevision);
+    return this.#set(existing ?? this.#createAccount(command, store.view), command).toQuota(
+      store.compactRevision,
+    );
   }
 
   userDeleted(user: string): void {
@@ -98,7 +100,11 @@ export class Quotas implements KeySizeListener {
       const account = entry.value;
       account.recordResize(key, before, after);
       if (before > 0)
-        account.history.add((revisions.revision + 1) as Revision, before + VERSION_OVERHEAD_BYTES, revisions.compactRevision);
+        account.history.add(
+          (revisions.revision + 1) as Revision,
+          before + VERSION_OVERHEAD_BYTES,
+          revisions.compactRevision,
+        );
       // Hashing the whole row would cost as much as the put.
       const { bytes, keys, overdraft, history } = account;
       let hash = mixHash(this.#entryHash, bytes);
@@ -160,7 +166,9 @@ export class Quotas implements KeySizeListener {
 
   #createAccount({ prefix, user }: QuotaSubject, view: ReadView): QuotaAccount {
     const account =
-      user === "" ? new QuotaAccount("prefix", copyBytes(prefix), {}) : new QuotaAccount("user", utf8(user), {});
+      user === ""
+        ? new QuotaAccount("prefix", copyBytes(prefix), {})
+        : new QuotaAccount("user", utf8(user), {});
     this.#tableOf(account).set(account.name, account);
     if (account.kind === "user") return account;
     account.resetCounts();
@@ -198,7 +206,10 @@ export class Quotas implements KeySizeListener {
   }
 
   #rowChanged(account: QuotaAccount): void {
-    this.#entryHash = crc32(encodeAccount(account, ROW_SCRATCH), crc32(accountKey(account, KEY_SCRATCH), this.#entryHash));
+    this.#entryHash = crc32(
+      encodeAccount(account, ROW_SCRATCH),
+      crc32(accountKey(account, KEY_SCRATCH), this.#entryHash),
+    );
     this.#changed.add(account);
   }
 

@@ -131,7 +131,8 @@ function* deletedSizes(view: ReadView, prefix: Uint8Array, ranges: readonly KeyR
     const to = minRangeEnd(isSingleKey(range) ? successorOf(range.key) : upperBound(range), end);
     if (to !== undefined && compareBytes(from, to) >= 0) continue;
     using rows = view.scan("latest", from, to);
-    for (let row = rows.next(); row !== undefined; row = rows.next()) yield liveKeyValueBytes(row.key, row.value);
+    for (let row = rows.next(); row !== undefined; row = rows.next())
+      yield liveKeyValueBytes(row.key, row.value);
     if (to === undefined) return;
     scannedUpTo = to;
   }

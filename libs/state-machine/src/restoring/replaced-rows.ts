@@ -71,5 +71,8 @@ export class ReplacedRows {
 
 /** Copies the row, which would otherwise keep its whole chunk in memory. */
 function setCopy(rows: Rows, key: Uint8Array, value: Uint8Array): void {
-  rows.set(binaryString(key), { key: copyBytes(key), value: value.length === 0 ? EMPTY_BYTES : copyBytes(value) });
+  rows.set(binaryString(key), {
+    key: copyBytes(key),
+    value: value.length === 0 ? EMPTY_BYTES : copyBytes(value),
+  });
 }

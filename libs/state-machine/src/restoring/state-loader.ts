@@ -122,7 +122,10 @@ export class StateLoader<Progress> {
   }
 
   /** Loads the next changes of etcd's history: whole revisions, in order. */
-  load(etcdChanges: readonly LoadedChange[], { compactRevision, hasGaps, progress }: LoadOptions<Progress>): void {
+  load(
+    etcdChanges: readonly LoadedChange[],
+    { compactRevision, hasGaps, progress }: LoadOptions<Progress>,
+  ): void {
     const changes = hasGaps ? this.#closeGaps(etcdChanges) : etcdChanges;
     const batch = this.#store.batch();
     const session = new LoadingSession(
@@ -134,7 +137,11 @@ export class StateLoader<Progress> {
       const { kind, main, kv } = change;
       const superseded = session.load(change);
       const created = kind === "put" ? kv : undefined;
-      this.#hash.recordChange(main, superseded && hashOfVersion(superseded), created && hashOfVersion(created));
+      this.#hash.recordChange(
+        main,
+        superseded && hashOfVersion(superseded),
+        created && hashOfVersion(created),
+      );
       this.#moveToLease(batch, kv.key, superseded?.lease ?? NO_LEASE, created?.lease ?? NO_LEASE);
     }
     this.#storedBytes += session.flush();
@@ -271,7 +278,12 @@ export class StateLoader<Progress> {
 
   #write(batch: ReturnType<RestoringStore["batch"]>, sync = false): void {
     const { current, ended } = this.#hash;
-    const row: LoadingRow<Progress> = { current, ended, storedBytes: this.#storedBytes, note: this.#progress };
+    const row: LoadingRow<Progress> = {
+      current,
+      ended,
+      storedBytes: this.#storedBytes,
+      note: this.#progress,
+    };
     batch.put("meta", LOADING_ROW_KEY, utf8(JSON.stringify(row)));
     batch.write({ sync });
   }

@@ -127,7 +127,8 @@ export class StateRestorer {
         batch.put(column, key, withoutTokenKey(column, key, values[index]!));
       batch.write({ sync: false });
       if (column === "meta") loadFormat(this.#store); // refuses a newer one
-      if (INCREMENTALLY_COUNTED_COLUMNS.includes(column)) this.#addCountedBytes(totalLength(keys) + totalLength(values));
+      if (INCREMENTALLY_COUNTED_COLUMNS.includes(column))
+        this.#addCountedBytes(totalLength(keys) + totalLength(values));
       return;
     }
     if (inIncrementalBackups === "all") {
@@ -197,7 +198,8 @@ export class StateRestorer {
     const storedBytes = yield* this.#storedBytes();
     const machine = new StateMachine({ layout: this.#layout, storedBytes }, { view: store });
     let hasMoreSteps = true;
-    while (hasMoreSteps) yield this.#write((batch) => (hasMoreSteps = machine.compactStep(batch, compactionWork)));
+    while (hasMoreSteps)
+      yield this.#write((batch) => (hasMoreSteps = machine.compactStep(batch, compactionWork)));
     const batch = store.batch();
     storeStoredBytes(batch, machine.condition.storedBytes);
     // This sync also makes all writes before it durable.
@@ -255,7 +257,8 @@ export class StateRestorer {
     // Copied, because a view would keep the whole chunk in memory.
     for (const event of decodeEventRow(key, copyBytes(row))) {
       if (event.main <= this.#backupStartRevision || event.main > this.#target) continue;
-      const isFull = this.#changes.length >= REPLAY_LIMITS.changes || this.#changedBytes >= REPLAY_LIMITS.bytes;
+      const isFull =
+        this.#changes.length >= REPLAY_LIMITS.changes || this.#changedBytes >= REPLAY_LIMITS.bytes;
       if (event.sub === 0 && isFull) this.#replay();
       this.#changes.push(event);
       this.#revision = event.main;

@@ -58,10 +58,19 @@ export function fetchBinding(): string {
   const run = (program: string, ...args: string[]): void => {
     // It runs in the user's project, whose .npmrc may name a registry.
     const { status, error } = spawnSync(program, args, { stdio: ["ignore", "ignore", 2], timeout: FETCH_MS });
-    if (status !== 0) throw new Error(`${packageSpec} can't be fetched: ${error?.message ?? `${program} failed`}`);
+    if (status !== 0)
+      throw new Error(`${packageSpec} can't be fetched: ${error?.message ?? `${program} failed`}`);
   };
   try {
-    run("npm", "pack", packageSpec, "--prefer-offline", "--loglevel=error", "--pack-destination", workDirectory);
+    run(
+      "npm",
+      "pack",
+      packageSpec,
+      "--prefer-offline",
+      "--loglevel=error",
+      "--pack-destination",
+      workDirectory,
+    );
     const file = join(workDirectory, readdirSync(workDirectory)[0]!);
     if (`sha512-${hash("sha512", readFileSync(file), "base64")}` !== BINDING.integrity)
       throw new Error(`the registry's ${packageSpec} has a wrong checksum`);

@@ -60,7 +60,11 @@ export function compiledEngine(architecture: Architecture, cross?: CrossTools): 
   return engine;
 }
 
-function prepareDirectory(directory: string, architecture: Architecture, cross: CrossTools | undefined): void {
+function prepareDirectory(
+  directory: string,
+  architecture: Architecture,
+  cross: CrossTools | undefined,
+): void {
   const binding = packageDirectory(BINDING.name) ?? fetchBinding();
   const links = {
     binding,

@@ -83,12 +83,17 @@ export class MetricRegistry {
   text(): string {
     let text = "";
     for (const [name, { type, help, collectors }] of this.#families) {
-      const lines = collectors.flatMap((collect) => guardTelemetry("metrics", () => [...collect(name)]) ?? []);
+      const lines = collectors.flatMap(
+        (collect) => guardTelemetry("metrics", () => [...collect(name)]) ?? [],
+      );
       if (lines.length > 0) {
         text += `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n${lines.join("\n")}\n`;
       }
     }
-    return this.#includedRegistries.reduce((combined, other) => combined + (guardTelemetry("metrics", other) ?? ""), text);
+    return this.#includedRegistries.reduce(
+      (combined, other) => combined + (guardTelemetry("metrics", other) ?? ""),
+      text,
+    );
   }
 
   #add(type: MetricType, name: string, help: string, collect: (name: string) => Iterable<string>): void {

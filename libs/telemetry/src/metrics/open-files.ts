@@ -53,7 +53,8 @@ export class FileDescriptorBudget {
     this.#recountIfStale();
     const max = this.#max ?? Infinity;
     const reserve = Math.max(RESERVE.min, (this.#max ?? 0) * RESERVE.fraction);
-    if (this.#otherFiles + this.#connectionFiles + files > max - reserve * RESERVE_LEFT_FREE[kind]) return false;
+    if (this.#otherFiles + this.#connectionFiles + files > max - reserve * RESERVE_LEFT_FREE[kind])
+      return false;
     this.#connectionFiles += files;
     socket.once("close", () => (this.#connectionFiles -= files));
     return true;
@@ -65,7 +66,8 @@ export class FileDescriptorBudget {
     if (now() - this.#countedAt < (isNearLimit ? COUNT_CACHE_MS.nearLimit : COUNT_CACHE_MS.otherwise)) return;
     this.#countedAt = now();
     this.#max = max() ?? this.#max; // an operator may change it while the process runs
-    if (this.#max !== undefined) this.#otherFiles = Math.max(0, (count() ?? this.#max) - this.#connectionFiles);
+    if (this.#max !== undefined)
+      this.#otherFiles = Math.max(0, (count() ?? this.#max) - this.#connectionFiles);
   }
 }
 

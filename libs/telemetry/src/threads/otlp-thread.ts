@@ -56,7 +56,11 @@ function partialSuccessReporter(signal: PartialSuccessMessage["signal"]): (notic
 }
 
 function logSender({ collector, batching }: BatchedSignal): Sender<string> {
-  const otlp = new CollectorExporter((options) => new OTLPLogExporter(options), collector, partialSuccessReporter("logs"));
+  const otlp = new CollectorExporter(
+    (options) => new OTLPLogExporter(options),
+    collector,
+    partialSuccessReporter("logs"),
+  );
   const exporter: LogRecordExporter = {
     export: (records, done) =>
       otlp.export(records, (result) => {

@@ -278,7 +278,9 @@ export class ClusterControls implements TestServices {
 }
 
 async function untilWritable(client: QuorateClient): Promise<void> {
-  await until("a write", SERVING_TIMEOUT_MS, () => client.delete(ABSENT_KEY, { timeoutMs: PROBE_TIMEOUT_MS }));
+  await until("a write", SERVING_TIMEOUT_MS, () =>
+    client.delete(ABSENT_KEY, { timeoutMs: PROBE_TIMEOUT_MS }),
+  );
 }
 
 function wrongState(name: string, state: MemberState): TestClusterError {

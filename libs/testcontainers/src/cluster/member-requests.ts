@@ -10,7 +10,9 @@ export interface MemberStatus {
 /** Returns whether a member serves and has caught up with the leader. @param excluded A check that may fail. */
 export async function isReady(endpoint: string, excluded?: string): Promise<boolean> {
   const query = excluded === undefined ? "" : `?exclude=${excluded}`;
-  const response = await fetch(`${endpoint}/readyz${query}`, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
+  const response = await fetch(`${endpoint}/readyz${query}`, {
+    signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+  });
   await response.text(); // frees the connection
   return response.ok;
 }
@@ -26,7 +28,9 @@ export async function statusOf(endpoint: string): Promise<MemberStatus> {
 
 /** Returns the leases that a member knows. Only the leader knows all that have been acknowledged. */
 export async function leasesOf(endpoint: string): Promise<bigint[]> {
-  const { leases = [] } = (await postJson(endpoint, "lease/leases")) as { leases?: { readonly ID: string }[] };
+  const { leases = [] } = (await postJson(endpoint, "lease/leases")) as {
+    leases?: { readonly ID: string }[];
+  };
   return leases.map(({ ID }) => BigInt(ID));
 }
 

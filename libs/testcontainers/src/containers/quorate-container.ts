@@ -128,8 +128,14 @@ export class QuorateContainer extends GenericContainer {
     try {
       const failure = starts.find((start) => start.status === "rejected");
       if (failure !== undefined) throw failure.reason;
-      const plannedContainers = plans.map(({ kind, name }, index) => ({ kind, name, container: started[index]! }));
-      const members = names.map((name) => toControlledMember(plannedContainers.filter((each) => each.name === name)));
+      const plannedContainers = plans.map(({ kind, name }, index) => ({
+        kind,
+        name,
+        container: started[index]!,
+      }));
+      const members = names.map((name) =>
+        toControlledMember(plannedContainers.filter((each) => each.name === name)),
+      );
       const controls = await ClusterControls.connect({
         members,
         cluster: this.clusterName,
@@ -244,7 +250,9 @@ export class QuorateContainer extends GenericContainer {
  * @param containers The containers of one member.
  */
 function toControlledMember(
-  containers: readonly (Pick<ContainerPlan, "kind" | "name"> & { readonly container: StartedTestContainer })[],
+  containers: readonly (Pick<ContainerPlan, "kind" | "name"> & {
+    readonly container: StartedTestContainer;
+  })[],
 ): ControlledMember {
   const first = containers[0]!;
   if (first.kind === "member")

@@ -34,7 +34,9 @@ describe("startTestCluster", () => {
     const [asking, responding] = await Promise.all(
       [1, 2].map(() => connect({ servers: store.getNatsUrls(), maxReconnectAttempts: 0 })),
     );
-    responding!.subscribe("orders.new", { callback: (_error, message) => void message.respond(message.data) });
+    responding!.subscribe("orders.new", {
+      callback: (_error, message) => void message.respond(message.data),
+    });
     await responding!.flush();
     const { data } = await asking!.request("orders.new", Buffer.from("order 7"), { timeout: WITHIN_MS });
     expect(Buffer.from(data).toString()).toBe("order 7");

@@ -74,7 +74,10 @@ async function start(
     reservedPorts[Symbol.dispose]();
   };
   try {
-    processes = await planProcesses({ names, cluster, program, natsServer, env, folder: directory, services }, reservedPorts);
+    processes = await planProcesses(
+      { names, cluster, program, natsServer, env, folder: directory, services },
+      reservedPorts,
+    );
     await Promise.all(processes.map((each) => each.start()));
     await untilStarted(processes);
     const members = names.map(

@@ -47,7 +47,12 @@ export class PacedResponses {
   add(subject: string, steps: SendSteps, sent: () => void): void {
     const inbox = inboxOf(subject);
     const receiver = this.#receivers.get(inbox) ?? { inbox, responses: new Deque(), pollTimer: undefined };
-    receiver.responses.push({ subject, steps, sent, waitsForReceiverUntil: this.clock.now() + RECEIVER_WAIT_MS_MAX });
+    receiver.responses.push({
+      subject,
+      steps,
+      sent,
+      waitsForReceiverUntil: this.clock.now() + RECEIVER_WAIT_MS_MAX,
+    });
     if (this.#receivers.has(inbox)) return;
     this.#receivers.set(inbox, receiver);
     this.#sendWindow(receiver);

@@ -171,7 +171,11 @@ export class Reassembler {
     this.#deadlines.cancel();
   }
 
-  #findOrCreate(key: string, fragment: Fragment, budget: RequestMemoryBudget | undefined): IncompleteMessage | undefined {
+  #findOrCreate(
+    key: string,
+    fragment: Fragment,
+    budget: RequestMemoryBudget | undefined,
+  ): IncompleteMessage | undefined {
     const existing = this.#incomplete.get(key);
     if (existing !== undefined) return existing.matches(fragment) ? existing : undefined;
     if (fragment.bytes > this.options.messageBytesMax) {
@@ -180,7 +184,8 @@ export class Reassembler {
     }
     const incomplete: IncompleteMessage = new IncompleteMessage(key, fragment, budget, () => {
       this.#drop(incomplete);
-      if (budget !== undefined && incomplete.reply !== undefined) this.dependencies.refuse?.(incomplete.reply);
+      if (budget !== undefined && incomplete.reply !== undefined)
+        this.dependencies.refuse?.(incomplete.reply);
     });
     const sender = this.#senders.get(incomplete.host) ?? { incomplete: new Set(), bytes: 0 };
     this.#senders.set(incomplete.host, sender);

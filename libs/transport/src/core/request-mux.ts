@@ -1,4 +1,11 @@
-import { copyBytes, type Clock, type Scheduler, DeadlineTimer, type Instant, type Parcel } from "@quorate/base";
+import {
+  copyBytes,
+  type Clock,
+  type Scheduler,
+  DeadlineTimer,
+  type Instant,
+  type Parcel,
+} from "@quorate/base";
 import type { BrokerLink, LinkMessage } from "../broker-link";
 import { MessageTooLargeError } from "../errors";
 import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
@@ -67,7 +74,8 @@ export class RequestMux {
   ): void {
     const { link, fragmenter, scheduler } = this.dependencies;
     const { messageBytesMax } = this.options;
-    const isUnfragmented = !fragmenter.mustSplit(payload) || link.canSendUnfragmented?.(subject, payload.length) === true;
+    const isUnfragmented =
+      !fragmenter.mustSplit(payload) || link.canSendUnfragmented?.(subject, payload.length) === true;
     if (payload.length > messageBytesMax) throw new MessageTooLargeError(payload.length, messageBytesMax);
     if (!link.connected || this.#pending.size >= this.options.requestsMax) {
       scheduler.post(() => callback({ kind: "not-sent" }));
@@ -127,7 +135,8 @@ export class RequestMux {
     const request = this.#pending.get(token);
     if (request === undefined) return;
     const headers = message.headers;
-    if (headers === undefined && message.payload.length > 0) return this.#finishWithResponse(request, message, undefined);
+    if (headers === undefined && message.payload.length > 0)
+      return this.#finishWithResponse(request, message, undefined);
     if (message.payload.length === 0 && message.noResponders)
       return this.#finish(request, { kind: "no-responders" });
     // A request without further parts is accepted only if it has `ECHO_HEADERS`.

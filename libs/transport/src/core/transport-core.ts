@@ -18,7 +18,12 @@ import type {
   TransportStatus,
 } from "../transport";
 import { encodeFragment, FRAGMENT_HEADER, Fragmenter, type FragmentPart } from "./fragment";
-import { deferredResponseHeaders, ResponsePartServer, splitIntoParts, type DeferredParts } from "./deferred-response";
+import {
+  deferredResponseHeaders,
+  ResponsePartServer,
+  splitIntoParts,
+  type DeferredParts,
+} from "./deferred-response";
 import { InstanceSubjects } from "./instance-subjects";
 import { PacedResponses, type SendSteps } from "./paced-responses";
 import { Reassembler, type RequestMemoryBudget } from "./reassembler";
@@ -153,7 +158,8 @@ export class TransportCore implements Transport {
     options: Pick<PublishOptions, "headers" | "whole">,
     sent: (isUnused: boolean) => void,
   ): boolean {
-    if (!this.#link.connected || (options.whole === true && !this.#fitsInOneMessage(payload, options))) return false;
+    if (!this.#link.connected || (options.whole === true && !this.#fitsInOneMessage(payload, options)))
+      return false;
     if (options.whole === true || payload.length <= this.#messageBytesMax)
       this.#pacedResponses.add(subject, this.#sendSteps(subject, payload, options), () => sent(true));
     else if (this.#publishDeferred(subject, payload, options)) sent(false);
@@ -181,7 +187,8 @@ export class TransportCore implements Transport {
 
   #publishUnfragmented(subject: string, payload: Uint8Array, options: PublishOptions): boolean {
     return (
-      this.#fitsInOneMessage(payload, options) && this.#link.send(subject, payload, options.reply, options.headers)
+      this.#fitsInOneMessage(payload, options) &&
+      this.#link.send(subject, payload, options.reply, options.headers)
     );
   }
 
@@ -207,7 +214,11 @@ export class TransportCore implements Transport {
   /** Announces a deferred response, and serves its parts. Returns false unless `subject` is the reply subject of a request, because only a requester can fetch the parts. */
   #announce(
     subject: string,
-    { scope, parts, bytes }: { readonly scope: string; readonly parts: DeferredParts; readonly bytes: number },
+    {
+      scope,
+      parts,
+      bytes,
+    }: { readonly scope: string; readonly parts: DeferredParts; readonly bytes: number },
     options: PublishOptions | undefined,
   ): boolean {
     if (!isRequestReplySubject(subject)) return false;
@@ -359,8 +370,11 @@ export class TransportCore implements Transport {
     count = (handle: () => void): void => handle(),
   ): { readonly receive: LinkReceiver; readonly close: () => void } {
     const { scope, receiver } = this.#addReceiver(handler);
-    if (instance === undefined) return { receive: receiver.receive, close: () => this.#removeReceiver(scope) };
-    const instanceSubscription = this.#instanceSubjects.serve(instance, (message) => count(() => receiver.receive(message)));
+    if (instance === undefined)
+      return { receive: receiver.receive, close: () => this.#removeReceiver(scope) };
+    const instanceSubscription = this.#instanceSubjects.serve(instance, (message) =>
+      count(() => receiver.receive(message)),
+    );
     return {
       receive: (message) => {
         if (!instanceSubscription.receiveFromGroup(message)) receiver.receive(message);

@@ -139,7 +139,11 @@ describe("DirectLink", () => {
     const time = new VirtualTime();
     const dependencies = { clock: time, scheduler: time, prng: seededPrng(1) };
     const network = new MemoryNetwork({}, dependencies);
-    const channels = new MemoryChannels({ ...dependencies, faults: new FaultPlan(), poisonedBuffer: new PoisonedBuffer() });
+    const channels = new MemoryChannels({
+      ...dependencies,
+      faults: new FaultPlan(),
+      poisonedBuffer: new PoisonedBuffer(),
+    });
     let secrets = 0;
     const directOf = (name: string): DirectConnections =>
       new DirectConnections(
@@ -152,7 +156,9 @@ describe("DirectLink", () => {
       );
     const direct = directOf("receiver");
     const heard: string[] = [];
-    network.connect("receiver", direct).subscribe("own", ({ payload }) => void heard.push(decodeUtf8(payload)));
+    network
+      .connect("receiver", direct)
+      .subscribe("own", ({ payload }) => void heard.push(decodeUtf8(payload)));
     const sender = network.connect("sender", directOf("sender"));
     const send = (text: string): void => {
       sender.publish("own", utf8(text));

@@ -99,7 +99,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   }
 
   override canSendUnfragmented(subject: string, bytes: number): boolean {
-    return bytes <= UNFRAGMENTED_BYTES_MAX && this.#sessionFor(subject, this.#routes.get(subject))?.isSlow === false;
+    return (
+      bytes <= UNFRAGMENTED_BYTES_MAX &&
+      this.#sessionFor(subject, this.#routes.get(subject))?.isSlow === false
+    );
   }
 
   override isDirect(subject: string): boolean {
@@ -228,7 +231,9 @@ export class DirectLink extends LinkLayer implements BrokerLink {
       return this.#sessions.get(inbox)?.respondToChallenge(secret);
     }
     const offer = decodeOffer(payload);
-    const route = [...this.#routes.values()].find(({ pendingHello: hello }) => hello?.number === offer?.greeting);
+    const route = [...this.#routes.values()].find(
+      ({ pendingHello: hello }) => hello?.number === offer?.greeting,
+    );
     if (offer === undefined || route?.pendingHello === undefined) return;
     route.acceptedOffer = { id: offer.id, key: channelKey(route.pendingHello.secret, offer.secret) };
     route.pendingHello = undefined;
@@ -287,11 +292,13 @@ export class DirectLink extends LinkLayer implements BrokerLink {
         onOfferAccepted: (id, proof) => this.#offers.handleAcceptance(session, id, proof),
         onAcceptanceConfirmed: (id, proof) => {
           const route = [...this.#routes.values()].find(({ acceptedOffer }) => acceptedOffer?.id === id);
-          if (route?.acceptedOffer !== undefined && verifyProof(proof, route.acceptedOffer.key, "taken")) this.#assignSession(session, route);
+          if (route?.acceptedOffer !== undefined && verifyProof(proof, route.acceptedOffer.key, "taken"))
+            this.#assignSession(session, route);
         },
         onChallengeResponse: (secret) => {
           // Two clients may have two connections, and the other side answers on its newest.
-          for (const challenger of this.#allSessions) if (challenger.ownerSecret === secret) challenger.brokerProbes.recordResponse();
+          for (const challenger of this.#allSessions)
+            if (challenger.ownerSecret === secret) challenger.brokerProbes.recordResponse();
         },
         ended: () => {
           this.#forget(session);
@@ -327,5 +334,6 @@ export class DirectLink extends LinkLayer implements BrokerLink {
 }
 
 function sendAcceptance(session: DirectSession, { acceptedOffer }: SubjectRoute): void {
-  if (acceptedOffer !== undefined) session.acceptOffer(acceptedOffer.id, createProof(acceptedOffer.key, "take"));
+  if (acceptedOffer !== undefined)
+    session.acceptOffer(acceptedOffer.id, createProof(acceptedOffer.key, "take"));
 }

@@ -44,7 +44,8 @@ export function readHello(headers: Headers | undefined): DirectHello | undefined
   const text = headers?.[HELLO_HEADER];
   if (text === undefined) return undefined;
   const [number = "", secret = "", inbox = "", ...extraFields] = text.split(" ");
-  if (!/^\d{1,15}$/.test(number) || !SECRET.test(secret) || inbox === "" || extraFields.length > 0) return undefined;
+  if (!/^\d{1,15}$/.test(number) || !SECRET.test(secret) || inbox === "" || extraFields.length > 0)
+    return undefined;
   return { number: Number(number), secret, inbox };
 }
 

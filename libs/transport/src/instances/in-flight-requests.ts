@@ -80,7 +80,8 @@ export class InFlightRequests {
     if (result.kind !== "answer") return;
     if (serviceErrorOf(result.headers) !== undefined) this.selector.checkHealth(instance);
     // Only the response to a read shows that the instance works. Without a leader, a write is refused at once.
-    else if (request.options.isWrite === false && this.selector.instances.size > 1) this.#copyReadsTo(instance);
+    else if (request.options.isWrite === false && this.selector.instances.size > 1)
+      this.#copyReadsTo(instance);
     if (this.host.hasQueuedRequests() && instance.hasRespondedRecently(this.#now))
       this.host.onResponsive(instance);
   }

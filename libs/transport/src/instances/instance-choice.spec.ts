@@ -290,7 +290,8 @@ describe("an instance subject", () => {
     const ask = (subject: string, headers?: Record<string, string>) => {
       let told = "no answer";
       client.request(subject, EMPTY_BYTES, { timeoutMs: 10, headers }, (result) => {
-        if (result.kind === "answer") told = result.headers?.["Quorate-Instance"] ?? decodeUtf8(result.payload);
+        if (result.kind === "answer")
+          told = result.headers?.["Quorate-Instance"] ?? decodeUtf8(result.payload);
       });
       time.advance(10);
       return told;

@@ -16,7 +16,8 @@ import type { InstanceRequestOptions } from "./routed-request";
 
 export type { InstanceRequestOptions };
 
-export interface InstanceChoiceOptions extends RequestQueueOptions, Pick<ProberDependencies, "onProbeResult"> {}
+export interface InstanceChoiceOptions
+  extends RequestQueueOptions, Pick<ProberDependencies, "onProbeResult"> {}
 
 export class InstanceChoice implements Pick<Transport, "request"> {
   /** The routes, by the subject of their queue group. */

@@ -49,7 +49,11 @@ const PROBES_PER_ROUND = 3;
 /** Limits the backoff for a while if the selected instance is unresponsive. Its broker may be frozen, with all other instances. They come back through other brokers after a second or two, and most probes still go to their old subscriptions. */
 const UNRESPONSIVE_BACKOFF = { maxMs: 400, durationMs: 3000 };
 /** The time after which a client looks for another instance, by the state of the selected one. An instance subject is valid for longer. */
-const REBALANCE_AFTER_MS: Readonly<Record<InstanceState, number>> = { ready: 5000, spread: 20, unready: 5000 };
+const REBALANCE_AFTER_MS: Readonly<Record<InstanceState, number>> = {
+  ready: 5000,
+  spread: 20,
+  unready: 5000,
+};
 
 export class InstanceSelector {
   /** The selected instance, and former ones that still have requests in flight. The key is an instance's id and connection. */
@@ -123,7 +127,9 @@ export class InstanceSelector {
   searchIfNeeded(): void {
     const now = this.#now;
     const { current } = this;
-    const hasStuckRequests = [...this.#instances.values()].some((instance) => this.#blocksRequests(instance, now));
+    const hasStuckRequests = [...this.#instances.values()].some((instance) =>
+      this.#blocksRequests(instance, now),
+    );
     const needsSelection = current === undefined || this.#isRebalanceDue(current, now);
     if (!hasStuckRequests && !(needsSelection && this.host.hasQueuedRequests())) return;
 

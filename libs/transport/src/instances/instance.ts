@@ -85,7 +85,9 @@ export class Instance<Request> {
   }
 
   hasRespondedRecently(now: Instant): boolean {
-    return now - this.#lastResponseAt < RECENT_RESPONSE_MS && now - this.#lastRespondedSentAt < RECENT_REQUEST_MS;
+    return (
+      now - this.#lastResponseAt < RECENT_RESPONSE_MS && now - this.#lastRespondedSentAt < RECENT_REQUEST_MS
+    );
   }
 
   isUnresponsive(now: Instant): boolean {

@@ -33,7 +33,8 @@ export class RequestQueue {
   add(request: RoutedRequest, now: Instant): Instant {
     const { queueTimeoutMs } = this.options;
     const remainingMs = request.deadline - now;
-    const expiresAt = now + (queueTimeoutMs === undefined ? remainingMs : Math.min(queueTimeoutMs, remainingMs / 2));
+    const expiresAt =
+      now + (queueTimeoutMs === undefined ? remainingMs : Math.min(queueTimeoutMs, remainingMs / 2));
     this.#expiryByRequest.set(request, expiresAt);
     return expiresAt;
   }

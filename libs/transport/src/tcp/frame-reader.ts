@@ -75,7 +75,10 @@ export class FrameReader {
     this.receive({
       subject: this.#readSubject(bytes, start + HEAD_BYTES, replyOffset),
       reply: replyOffset === headersOffset ? undefined : bytes.toString("utf8", replyOffset, headersOffset),
-      headers: headersOffset === payloadOffset ? undefined : parseHeaders(bytes.toString("utf8", headersOffset, payloadOffset)),
+      headers:
+        headersOffset === payloadOffset
+          ? undefined
+          : parseHeaders(bytes.toString("utf8", headersOffset, payloadOffset)),
       payload: bytes.subarray(payloadOffset, end),
       noResponders: false,
     });
@@ -84,7 +87,13 @@ export class FrameReader {
   #readSubject(bytes: Buffer, start: number, end: number): string {
     const last = this.#lastSubject;
     let index = end - start === last.length ? end - 1 : end;
-    while (index >= start && index < end && bytes[index]! < 0x80 && bytes[index] === last.charCodeAt(index - start)) index -= 1;
+    while (
+      index >= start &&
+      index < end &&
+      bytes[index]! < 0x80 &&
+      bytes[index] === last.charCodeAt(index - start)
+    )
+      index -= 1;
     return index < start ? last : (this.#lastSubject = bytes.toString("utf8", start, end));
   }
 }

@@ -33,7 +33,11 @@ interface ExpectedChannel {
 }
 
 /** The TLS settings. Both sides run Quorate, so they need no older version of TLS. They use a pre-shared key instead of certificates. */
-const TLS_OPTIONS = { minVersion: "TLSv1.3", maxVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256" } as const;
+const TLS_OPTIONS = {
+  minVersion: "TLSv1.3",
+  maxVersion: "TLSv1.3",
+  ciphers: "TLS_AES_128_GCM_SHA256",
+} as const;
 /** The timeout of a handshake, which is enough for a slow network. */
 const HANDSHAKE_MS = 3000;
 /** The most incoming connections, which is more than a cluster has processes. Further ones are closed. */
@@ -113,7 +117,9 @@ export class TcpChannels implements PeerChannels {
             checkServerIdentity: () => undefined, // knowing the key is the identity
           }).once("secureConnect", opened)
         : connectTcp(endpoint, () => {
-            void dialPlainHandshake(socket, secret).then((isAuthenticated) => (isAuthenticated ? opened() : socket.destroy()));
+            void dialPlainHandshake(socket, secret).then((isAuthenticated) =>
+              isAuthenticated ? opened() : socket.destroy(),
+            );
           });
     socket.setTimeout(HANDSHAKE_MS, () => socket.destroy());
     socket.on("error", () => undefined); // "close" follows

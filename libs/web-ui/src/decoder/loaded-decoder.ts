@@ -30,7 +30,10 @@ export const isDecoderLoaded = new ObservableValue(false);
 /** Fetches and runs the decoder script. `import()` would need a wider content security policy, and browsers cache a failed import. */
 export async function loadDecoder(signal: AbortSignal): Promise<void> {
   const code = await readText("web-ui-decoder.js", signal);
-  const policy = typeof trustedTypes === "undefined" ? PASS_THROUGH_POLICY : trustedTypes.createPolicy("decoder", PASS_THROUGH_POLICY);
+  const policy =
+    typeof trustedTypes === "undefined"
+      ? PASS_THROUGH_POLICY
+      : trustedTypes.createPolicy("decoder", PASS_THROUGH_POLICY);
   const script = document.createElement("script");
   script.text = policy.createScript(code);
   document.head.append(script);

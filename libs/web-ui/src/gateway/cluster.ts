@@ -28,8 +28,9 @@ export function readOverview(signal: AbortSignal): Promise<Overview> {
 
 /** Reads the events of the timeline, oldest first. */
 export async function readEvents(signal: AbortSignal): Promise<readonly ClusterEvent[]> {
-  return (await fetchReport<Timeline>("events", {}, { signal, deadline: AbortSignal.timeout(OVERVIEW_TIMEOUT_MS) }))
-    .events;
+  return (
+    await fetchReport<Timeline>("events", {}, { signal, deadline: AbortSignal.timeout(OVERVIEW_TIMEOUT_MS) })
+  ).events;
 }
 
 export async function readRevisionTimes(
@@ -49,7 +50,10 @@ export async function readRevisionAt(agoMs: number, current: number, signal: Abo
     const nextStep = Math.ceil((high - low + 1) / TIMED_REVISIONS_MAX);
     if (nextStep >= step) break;
     step = nextStep;
-    const samples = Array.from({ length: Math.floor((high - low) / step) + 1 }, (_, index) => low + index * nextStep);
+    const samples = Array.from(
+      { length: Math.floor((high - low) / step) + 1 },
+      (_, index) => low + index * nextStep,
+    );
     const times = await readRevisionTimes(samples, signal);
     low = (times.findLast(({ latest }) => latest < time)?.revision ?? low - 1) + 1;
     high = times.find(({ latest }) => latest >= time)?.revision ?? high;

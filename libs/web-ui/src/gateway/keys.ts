@@ -36,7 +36,11 @@ export async function readKey(
   signal: AbortSignal,
 ): Promise<{ readonly keyVersion: KeyVersion | undefined; readonly revision: number }> {
   type RangeJson = { header: { revision: string }; kvs?: [KeyValueJson] };
-  const { header, kvs } = await call<RangeJson>("kv/range", { key: encodedKey(key), revision: atRevision }, { signal });
+  const { header, kvs } = await call<RangeJson>(
+    "kv/range",
+    { key: encodedKey(key), revision: atRevision },
+    { signal },
+  );
   return { keyVersion: kvs && toKeyVersion(kvs[0], false), revision: Number(header.revision) };
 }
 
@@ -67,7 +71,10 @@ export async function readRevision(prefix: string, signal: AbortSignal): Promise
 }
 
 /** Yields the versions before `newest`, back to the key's creation or to the last compaction. */
-export async function* earlierVersions(newest: KeyVersion, signal: AbortSignal): AsyncGenerator<KeyVersion, void> {
+export async function* earlierVersions(
+  newest: KeyVersion,
+  signal: AbortSignal,
+): AsyncGenerator<KeyVersion, void> {
   for (let current = newest; current.version > 1;) {
     const earlier = await readVersion(current.key, current.revision - 1, signal);
     if (typeof earlier === "string") return;

@@ -53,14 +53,16 @@ export class LockSearch {
   ) {}
 
   async run(signal: AbortSignal): Promise<LockSearchResult> {
-    if (this.#cachedResult && performance.now() - this.#cachedResult.searchedAt < LARGE_SEARCH_EVERY_MS) return this.#cachedResult.result;
+    if (this.#cachedResult && performance.now() - this.#cachedResult.searchedAt < LARGE_SEARCH_EVERY_MS)
+      return this.#cachedResult.result;
     const keyResult = await searchKeys(this.prefix, this.rights.readable, signal);
     // A long list of leases is read only once. Without a leader, leases can't be read at all.
     if (!keyResult.isComplete && this.rights.readsAll && this.#leaseResult?.isComplete !== false)
       this.#leaseResult = await searchLeases(signal).catch(() => undefined);
     const allNames = new Set([...keyResult.names, ...(this.#leaseResult?.names ?? [])]);
     const names = [...allNames].filter((name) => `${name}/`.startsWith(this.prefix)).sort();
-    const isComplete = (keyResult.isComplete || this.#leaseResult?.isComplete === true) && names.length <= QUEUES_MAX;
+    const isComplete =
+      (keyResult.isComplete || this.#leaseResult?.isComplete === true) && names.length <= QUEUES_MAX;
     const result = { names: names.slice(0, QUEUES_MAX), isComplete };
     this.#cachedResult = keyResult.isComplete ? undefined : { result, searchedAt: performance.now() };
     return result;
@@ -89,7 +91,9 @@ async function searchKeys(
 /** Scans the keys of the oldest and the newest leases. A store with many keys often has few leases. */
 async function searchLeases(signal: AbortSignal): Promise<LockSearchResult> {
   const allIds = await readLeaseIds(signal);
-  const ids = allIds.filter((_, index) => index < SCANNED_LEASES_MAX / 2 || index >= allIds.length - SCANNED_LEASES_MAX / 2);
+  const ids = allIds.filter(
+    (_, index) => index < SCANNED_LEASES_MAX / 2 || index >= allIds.length - SCANNED_LEASES_MAX / 2,
+  );
   const names: string[] = [];
   const scanLeases = async (): Promise<void> => {
     for (let id = ids.pop(); id !== undefined; id = ids.pop())

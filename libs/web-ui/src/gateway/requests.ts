@@ -132,7 +132,11 @@ export async function* stream<Result>(
   const reader = (await post(path, request, options)).body!.pipeThrough(new TextDecoderStream()).getReader();
   try {
     let partialLine = "";
-    for (let chunk = await mapNetworkError(reader.read()); !chunk.done; chunk = await mapNetworkError(reader.read())) {
+    for (
+      let chunk = await mapNetworkError(reader.read());
+      !chunk.done;
+      chunk = await mapNetworkError(reader.read())
+    ) {
       const lines = chunk.value.split("\n");
       lines[0] = partialLine + lines[0]!;
       partialLine = lines.pop()!;

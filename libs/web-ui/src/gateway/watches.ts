@@ -96,7 +96,9 @@ export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHi
       for await (const update of watch({ key, from: position.nextRevision }, position, signal)) {
         // The version that the key had at the compaction has no event any more, so it is read.
         const isCompacted = update.position.compactRevision !== position.compactRevision;
-        const atCompaction = isCompacted ? await readKey(key, update.position.nextRevision, signal) : undefined;
+        const atCompaction = isCompacted
+          ? await readKey(key, update.position.nextRevision, signal)
+          : undefined;
         position = update.position;
         yield withVersions([atCompaction?.keyVersion, ...update.events]);
       }

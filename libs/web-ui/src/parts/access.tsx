@@ -47,7 +47,13 @@ export function IfReadable({
     if (namedRange.kind === "range")
       return `the keys from ${label}${namedRange.end === undefined ? " on" : ` to before ${keyLabel(namedRange.end)}`}, each by its name`;
     return (
-      <a href={linkTo(namedRange.kind === "key" ? { view: "keys", key: namedRange.name } : routeForPrefix(namedRange.name))}>
+      <a
+        href={linkTo(
+          namedRange.kind === "key"
+            ? { view: "keys", key: namedRange.name }
+            : routeForPrefix(namedRange.name),
+        )}
+      >
         {label}
       </a>
     );

@@ -42,7 +42,9 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
   const time = clampTime(selectedTime ?? last);
   const markers = events.filter((event) => event.time / 1000 >= first);
   const nearbyEvents = markers
-    .filter((event) => Math.abs(clampTime(event.time / 1000) - time) <= Math.max(1, NEARBY_FRACTION * times.length))
+    .filter(
+      (event) => Math.abs(clampTime(event.time / 1000) - time) <= Math.max(1, NEARBY_FRACTION * times.length),
+    )
     .slice(-TOOLTIP_EVENTS_MAX);
   const { container, plot } = usePlot({ times, lines, scale, markers, selectedTime: selectedTime && time });
   const onPointer = ({ clientX }: PointerEvent): void => onSelect(clampTime(plot.current!.timeAt(clientX)));
@@ -67,7 +69,11 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
         aria-valuemin={first}
         aria-valuemax={last}
         aria-valuenow={time}
-        aria-valuetext={[timeOfDayText(1000 * time), ...screenReaderValues, ...nearbyEvents.map(({ text }) => text)].join(", ")}
+        aria-valuetext={[
+          timeOfDayText(1000 * time),
+          ...screenReaderValues,
+          ...nearbyEvents.map(({ text }) => text),
+        ].join(", ")}
         onPointerDown={onPointer}
         onPointerMove={onPointer}
         // A finger covers the chart, so on a touch screen the tooltip stays after it is lifted.

@@ -5,7 +5,9 @@ import { goTo, useRoute } from "../router";
 import { pageStarts, withPageStarts } from "../values/view-route";
 
 /** Returns a submit handler that passes the form's fields to a callback, instead of sending them. */
-export function submitHandler(onSubmit: (field: (name: string) => string) => void): (event: SubmitEvent) => void {
+export function submitHandler(
+  onSubmit: (field: (name: string) => string) => void,
+): (event: SubmitEvent) => void {
   return (event) => {
     event.preventDefault();
     const data = new FormData(event.target as HTMLFormElement, event.submitter);

@@ -88,7 +88,8 @@ function useFocusAfterSwitch(isOpen: boolean): { current: HTMLDivElement | null 
   const container = useRef<HTMLDivElement>(null);
   const wasOpen = useRef(isOpen);
   useLayoutEffect(() => {
-    if (wasOpen.current !== isOpen) container.current!.querySelector<HTMLElement>("textarea, button")?.focus();
+    if (wasOpen.current !== isOpen)
+      container.current!.querySelector<HTMLElement>("textarea, button")?.focus();
     wasOpen.current = isOpen;
   }, [isOpen]);
   return container;

@@ -4,7 +4,14 @@ import { readUsage } from "../gateway/cluster";
 import { polled, useLive } from "../loading";
 import { replaceRoute, useRoute } from "../router";
 import { keyRange } from "../values/key-ranges";
-import { linkTo, expandedDirectories, pageStarts, routeToKey, toggleItem, type ViewRoute } from "../values/view-route";
+import {
+  linkTo,
+  expandedDirectories,
+  pageStarts,
+  routeToKey,
+  toggleItem,
+  type ViewRoute,
+} from "../values/view-route";
 import { Pager } from "./controls";
 import { Loaded } from "./loaded";
 

@@ -36,7 +36,9 @@ export class Plot {
       toUplotData(data),
       container,
     );
-    this.#resizeObserver = new ResizeObserver(() => this.#plot.setSize({ width: container.clientWidth, height: HEIGHT }));
+    this.#resizeObserver = new ResizeObserver(() =>
+      this.#plot.setSize({ width: container.clientWidth, height: HEIGHT }),
+    );
     this.#resizeObserver.observe(container);
   }
 
@@ -77,7 +79,9 @@ export class Plot {
           // A label at the right edge would be cut.
           values: (plot, times) =>
             times.map((time) =>
-              plot.valToPos(time, "x") > plot.bbox.width / uPlot.pxRatio - 20 ? null : timeOfDayText(1000 * time),
+              plot.valToPos(time, "x") > plot.bbox.width / uPlot.pxRatio - 20
+                ? null
+                : timeOfDayText(1000 * time),
             ),
         },
         {
@@ -117,7 +121,10 @@ export class Plot {
     ctx.lineWidth = uPlot.pxRatio;
     // Warnings are drawn last, so that another event of the same second doesn't hide them.
     for (const { time, level } of markers.toSorted((a, b) => a.level.localeCompare(b.level))) {
-      const x = drawVerticalLine(time / 1000, level === "warning" ? "--amber" : "--faint", [size / 2, size / 2]);
+      const x = drawVerticalLine(time / 1000, level === "warning" ? "--amber" : "--faint", [
+        size / 2,
+        size / 2,
+      ]);
       ctx.fill(new Path2D(`M${x} ${bbox.top}l${size} ${-1.6 * size}h${-2 * size}z`));
     }
     if (selectedTime !== undefined) drawVerticalLine(selectedTime, "--text", []);

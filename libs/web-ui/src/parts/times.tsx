@@ -57,7 +57,10 @@ export function WrittenAt({ earliest, latest }: RevisionTime): VNode {
   return (
     <>
       {isVague && (isUpperBoundOnly ? "before " : "about ")}
-      <Time time={isUpperBoundOnly ? latest : (earliest + latest) / 2} isVague={isVague && !isUpperBoundOnly} />
+      <Time
+        time={isUpperBoundOnly ? latest : (earliest + latest) / 2}
+        isVague={isVague && !isUpperBoundOnly}
+      />
     </>
   );
 }

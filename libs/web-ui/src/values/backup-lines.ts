@@ -31,7 +31,9 @@ export function backupLines(
   const ageOf = (time: number): string => durationText(Math.max(0, now - time) / 1000);
   const unconfirmedReason = agent && unconfirmedText(agent);
   return [
-    ...(unconfirmedReason === undefined ? [] : [{ text: `Backups are unconfirmed: ${unconfirmedReason}.`, isFailure: true }]),
+    ...(unconfirmedReason === undefined
+      ? []
+      : [{ text: `Backups are unconfirmed: ${unconfirmedReason}.`, isFailure: true }]),
     { text: lastBackupText(reports, events, ageOf) },
     { text: agent ? agentText(agent) : NO_AGENT },
     verificationLine(reports, events, ageOf),
@@ -48,7 +50,8 @@ function lastBackupText(
     last && `The last backup is ${ageOf(last.createdAt)} old, and has revision ${last.revision}.`;
   const backupEvent = events.findLast(({ kind }) => kind === "backup");
   const isEventNewer =
-    backupEvent !== undefined && (!last || (backupEvent.time > last.createdAt && backupEvent.id !== `backup/${last.id}`));
+    backupEvent !== undefined &&
+    (!last || (backupEvent.time > last.createdAt && backupEvent.id !== `backup/${last.id}`));
   // A running agent knows what its target contains now. An event only says that a backup was once made, perhaps to another target.
   if (agent)
     return [

@@ -25,7 +25,10 @@ export function chooseScale(lines: readonly (readonly (number | null)[])[]): Cha
   const roughStep = Math.max(1, highest / 4);
   const decade = 10 ** Math.floor(Math.log10(roughStep));
   const step = decade * [1, 2, 5, 10].find((factor) => factor * decade >= roughStep)!;
-  const ticks = Array.from({ length: Math.max(2, Math.ceil(highest / step)) + 1 }, (_, index) => index * step);
+  const ticks = Array.from(
+    { length: Math.max(2, Math.ceil(highest / step)) + 1 },
+    (_, index) => index * step,
+  );
   return { isLogarithmic: false, heightOf: (value) => value, ticks };
 }
 

@@ -5,6 +5,8 @@
  */
 export function contenderName(key: string, lease: string): string | undefined {
   const [, name, id] = /^(.*)\/(-?[0-9a-f]+)(?:-\d+)?$/s.exec(key) ?? [];
-  const leaseIdsInHex = [BigInt(lease), BigInt.asUintN(64, BigInt(lease))].map((leaseId) => leaseId.toString(16));
+  const leaseIdsInHex = [BigInt(lease), BigInt.asUintN(64, BigInt(lease))].map((leaseId) =>
+    leaseId.toString(16),
+  );
   return lease !== "0" && leaseIdsInHex.includes(id ?? "") ? name : undefined;
 }

@@ -56,7 +56,10 @@ export function readableValue(value: Uint8Array, { key, ...options }: ValueConte
 /** Returns a short preview of a value: the name of a Kubernetes object, the beginning of a short text, or else the size. */
 export function previewOf(key: string, value: Uint8Array): string {
   if (value.length > PREVIEW_BYTES_MAX) return sizeText(value.length);
-  return truncateText(describeObject(key, value)?.title ?? decodePlainText(value) ?? sizeText(value.length), 60);
+  return truncateText(
+    describeObject(key, value)?.title ?? decodePlainText(value) ?? sizeText(value.length),
+    60,
+  );
 }
 
 function isJson(text: string): boolean {

@@ -1,5 +1,12 @@
 import * as fc from "fast-check";
-import { linkTo, expandedDirectories, pageStarts, parseRoute, withPageStarts, type ViewRoute } from "./view-route";
+import {
+  linkTo,
+  expandedDirectories,
+  pageStarts,
+  parseRoute,
+  withPageStarts,
+  type ViewRoute,
+} from "./view-route";
 
 describe("the address of a place", () => {
   it("gives back every field", async () => {

@@ -128,8 +128,8 @@ function Changes({
           {/** A watch over HTTP can't report that it has caught up. Only a later change shows that. */}
           {list.nextRevision <= list.firstRevision && (
             <p class="notice">
-              The history is read up to revision {list.nextRevision - 1} of {list.firstRevision}. Further changes
-              appear as they are found.
+              The history is read up to revision {list.nextRevision - 1} of {list.firstRevision}. Further
+              changes appear as they are found.
             </p>
           )}
           {list.items.length === 0 && <p class="quiet">No change was found so far.</p>}

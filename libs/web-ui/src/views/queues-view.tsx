@@ -76,7 +76,12 @@ function AllQueues({ queues }: { readonly queues: readonly QueueFacts[] }): VNod
     ...cells,
   ]);
   return (
-    <Table head={head} rows={linkedRows} numeric={[1, 2, 3, 4, 5]} empty="No queue with jobs has been counted." />
+    <Table
+      head={head}
+      rows={linkedRows}
+      numeric={[1, 2, 3, 4, 5]}
+      empty="No queue with jobs has been counted."
+    />
   );
 }
 

@@ -60,7 +60,10 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
       </div>
       {overview.details && <Quotas gauges={overview.details.quotas} />}
       <Card title="Largest prefixes">
-        <IfReadable range={prefixRange(prefix)} routeForPrefix={(readablePrefix) => ({ view: "storage", prefix: readablePrefix })}>
+        <IfReadable
+          range={prefixRange(prefix)}
+          routeForPrefix={(readablePrefix) => ({ view: "storage", prefix: readablePrefix })}
+        >
           <Choice
             label="Sort by"
             choices={SORT_ORDERS}
@@ -148,7 +151,9 @@ function Backups({ details, time }: { readonly details: OverviewDetails; readonl
 
 function Prefixes({ prefix, order }: { readonly prefix: string; readonly order: SortOrder }): VNode {
   const measure = (signal: AbortSignal): Promise<UsageRow[]> =>
-    usageTree(prefix, { depthMax: 3, entriesMax: 10, order }, (childPrefix) => readUsage(childPrefix, "", signal));
+    usageTree(prefix, { depthMax: 3, entriesMax: 10, order }, (childPrefix) =>
+      readUsage(childPrefix, "", signal),
+    );
   const live = useLive(polled(measure, { everyMs: PREFIXES_POLL_MS }), [prefix, order]);
   return (
     <Loaded live={live} to="measure the keys">

@@ -18,7 +18,9 @@ export function WatchView(): VNode {
   return (
     <Card title="Changes">
       <form
-        onSubmit={submitHandler((field) => goTo({ view: "watch", prefix: field("prefix"), show: field("show") }))}
+        onSubmit={submitHandler((field) =>
+          goTo({ view: "watch", prefix: field("prefix"), show: field("show") }),
+        )}
       >
         <Field label="Prefix" name="prefix" value={prefix} placeholder="all keys" />
         <button name="show" value="changes">
@@ -30,7 +32,11 @@ export function WatchView(): VNode {
       </form>
       <IfReadable
         range={prefixRange(prefix)}
-        routeForPrefix={(readablePrefix) => ({ view: "watch", prefix: readablePrefix, show: show ?? "changes" })}
+        routeForPrefix={(readablePrefix) => ({
+          view: "watch",
+          prefix: readablePrefix,
+          show: show ?? "changes",
+        })}
       >
         {/** No watch starts until the user asks for it, because all changes of a busy store are a lot of work for a gateway. */}
         {show !== undefined && (

@@ -1,7 +1,15 @@
 import { assertNever } from "@quorate/base";
 import type { Access, AuthCommand, Caller, KeyPermission } from "@quorate/auth";
 import type { LeaseId } from "@quorate/lease";
-import { authpb, toSafeCounter, DecodeError, decodeMessage, quorate, signedId, wireId } from "@quorate/protocol";
+import {
+  authpb,
+  toSafeCounter,
+  DecodeError,
+  decodeMessage,
+  quorate,
+  signedId,
+  wireId,
+} from "@quorate/protocol";
 
 const wire = quorate.internal.v1;
 const { READ, WRITE, READWRITE } = authpb.Permission.Type;
@@ -131,7 +139,11 @@ export function permissionToWire({ access, key, rangeEnd }: KeyPermission): auth
  *
  * @throws {DecodeError}
  */
-export function permissionFromWire({ permType, key, rangeEnd }: authpb.Permission.$Properties): KeyPermission {
+export function permissionFromWire({
+  permType,
+  key,
+  rangeEnd,
+}: authpb.Permission.$Properties): KeyPermission {
   const access = ACCESS.get(permType ?? READ);
   if (access === undefined) throw new DecodeError("Permission", `its type ${permType} is not known`);
   return { access, ...keyRangeFromWire(key, rangeEnd) };

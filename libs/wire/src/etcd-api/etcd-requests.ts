@@ -76,12 +76,16 @@ export function encodeLeaseGrantRequest({ id, ttlSeconds }: LeaseGrantRequest): 
 
 /** @throws {DecodeError} */
 export function decodeLeaseRevokeRequest(bytes: Uint8Array): LeaseRevokeRequest {
-  return { id: leaseIdFromWire(decodeMessage("LeaseRevokeRequest", etcdserverpb.LeaseRevokeRequest, bytes).ID) };
+  return {
+    id: leaseIdFromWire(decodeMessage("LeaseRevokeRequest", etcdserverpb.LeaseRevokeRequest, bytes).ID),
+  };
 }
 
 /** @throws {DecodeError} */
 export function decodeLeaseKeepAliveRequest(bytes: Uint8Array): LeaseId {
-  return leaseIdFromWire(decodeMessage("LeaseKeepAliveRequest", etcdserverpb.LeaseKeepAliveRequest, bytes).ID);
+  return leaseIdFromWire(
+    decodeMessage("LeaseKeepAliveRequest", etcdserverpb.LeaseKeepAliveRequest, bytes).ID,
+  );
 }
 
 /** @throws {DecodeError} */

@@ -25,7 +25,9 @@ export function decodeQuotaCommand(bytes: Uint8Array): QuotaCommand {
 }
 
 /** Reads a Quota, or a request that changes one. The prefix is a view into the message. */
-export function quotaDefinitionFromWire(message: quorate.api.v1.QuotaSetRequest.$Properties): QuotaDefinition {
+export function quotaDefinitionFromWire(
+  message: quorate.api.v1.QuotaSetRequest.$Properties,
+): QuotaDefinition {
   const limits: { [name in QuotaLimitName]?: number } = {};
   for (const name of QUOTA_LIMIT_NAMES) {
     const limit = message.limits?.[name];

@@ -46,7 +46,8 @@ export function isLargeResponse(op: ResponseOp, bytes: number): boolean {
 function subtractSize(op: ResponseOp, bytes: number): number {
   let remaining = bytes;
   if (op.kind === "txn") {
-    for (const inner of op.response.responses) if (remaining >= 0) remaining = subtractSize(inner, remaining - OP_BYTES);
+    for (const inner of op.response.responses)
+      if (remaining >= 0) remaining = subtractSize(inner, remaining - OP_BYTES);
     return remaining;
   }
   if (op.response.unread !== undefined) return -1;
@@ -59,7 +60,8 @@ function subtractSize(op: ResponseOp, bytes: number): number {
 
 /** Estimates the bytes of the key-values that a response keeps in memory until it is sent. */
 export function retainedResponseBytes(op: ResponseOp): number {
-  if (op.kind === "txn") return op.response.responses.reduce((sum, inner) => sum + retainedResponseBytes(inner), 0);
+  if (op.kind === "txn")
+    return op.response.responses.reduce((sum, inner) => sum + retainedResponseBytes(inner), 0);
   return kvsOf(op).reduce((sum, { key, value }) => sum + key.length + value.length + KEY_VALUE_BYTES, 0);
 }
 
@@ -95,7 +97,8 @@ export function* leaseKeyParts(measured: KeyChunks, written: KeyChunks): Respons
     yield undefined;
   }
   // A size of 0 means a lost response. The keys may have been deleted before the gateway asked for them in parts.
-  if (totalBytes === 0) return yield* generateParts(UNKNOWN_FIELD.length, (writer) => [writer.raw(UNKNOWN_FIELD)]);
+  if (totalBytes === 0)
+    return yield* generateParts(UNKNOWN_FIELD.length, (writer) => [writer.raw(UNKNOWN_FIELD)]);
   yield* generateParts(totalBytes, (writer) => writeLeaseKeys(writer, written));
 }
 
@@ -196,7 +199,9 @@ class MeasuredResponse {
   *#writeKeys(writer: PartWriter, op: KeyOp): Generator<void, void> {
     const { unread } = op.response;
     if (op.kind === "delete-range") writer.number(2, op.response.deleted);
-    for (const chunk of unread === undefined ? splitIntoChunks(kvsOf(op), keyValueSize) : this.ranges.read(unread)) {
+    for (const chunk of unread === undefined
+      ? splitIntoChunks(kvsOf(op), keyValueSize)
+      : this.ranges.read(unread)) {
       for (const kv of chunk) writeKeyValue(writer, op.kind === "delete-range" ? 3 : 2, kv);
       yield;
     }

@@ -42,7 +42,10 @@ export function decodePublisherElectionRequest(bytes: Uint8Array): PublisherElec
   };
 }
 
-export function encodePublisherElectionResponse({ holder, published }: PublisherElectionResponse): Uint8Array {
+export function encodePublisherElectionResponse({
+  holder,
+  published,
+}: PublisherElectionResponse): Uint8Array {
   return wire.PublisherElectionAnswer.encode({ holder: wireId(holder ?? 0n), published }).finish();
 }
 

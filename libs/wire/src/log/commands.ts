@@ -85,7 +85,9 @@ export function encodeCommandBatch(
     callers.push(encoded);
     size += delimitedSize(commandSize(bytes, encoded));
   }
-  const payload = entryMemory.allocate(within === undefined ? size : within.others.length + delimitedSize(size));
+  const payload = entryMemory.allocate(
+    within === undefined ? size : within.others.length + delimitedSize(size),
+  );
   let offset = 0;
   if (within !== undefined) {
     payload.set(within.others);

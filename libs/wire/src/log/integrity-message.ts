@@ -52,7 +52,9 @@ export function decodeIntegrityMessage(wire: WireIntegrityFields): IntegrityMess
   const effectsWanted = toSafeCounter(wire.effectsWanted, "index");
   if (!effects && effectsWanted === 0 && !receiverCorrupt && !senderCorrupt && !applyReport) return undefined;
   return {
-    ...(effects ? { effects: { index: toSafeCounter(effects.index, "index"), hash: effects.hash ?? 0 } } : {}),
+    ...(effects
+      ? { effects: { index: toSafeCounter(effects.index, "index"), hash: effects.hash ?? 0 } }
+      : {}),
     ...(effectsWanted > 0 ? { effectsWanted } : {}),
     ...(receiverCorrupt ? { receiverCorrupt: corruptionFromWire(receiverCorrupt) } : {}),
     ...(senderCorrupt ? { senderCorrupt: corruptionFromWire(senderCorrupt) } : {}),

@@ -8,6 +8,8 @@ const WITNESS_CLAIM_TIME = { electionTimeouts: 1, ms: 2000 };
  * watches of applications all end by this rule, so none of them ends during a failover that succeeds.
  */
 export function leaderLostAfterMs(electionTimeoutMs: number, hasWitness: boolean): number {
-  const claimMs = hasWitness ? WITNESS_CLAIM_TIME.electionTimeouts * electionTimeoutMs + WITNESS_CLAIM_TIME.ms : 0;
+  const claimMs = hasWitness
+    ? WITNESS_CLAIM_TIME.electionTimeouts * electionTimeoutMs + WITNESS_CLAIM_TIME.ms
+    : 0;
   return ELECTION_TIMEOUTS * electionTimeoutMs + claimMs;
 }

@@ -72,7 +72,12 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
   };
 }
 
-function lineageFromWire({ lineage, outlived, restoredIndex, origin }: quorate.internal.v1.LeaderNotice): Lineage {
+function lineageFromWire({
+  lineage,
+  outlived,
+  restoredIndex,
+  origin,
+}: quorate.internal.v1.LeaderNotice): Lineage {
   const [current, ...ancestors] = lineage.map(identityFromWire);
   const successors = outlived
     .map(identityFromWire)

@@ -45,8 +45,12 @@ export function decodeMembershipEntry(payload: Uint8Array): MembershipRequest {
   return entryFromWire(decodeMessage("MembershipEntry", wire.MembershipEntry, payload));
 }
 
-export function encodeMembershipChangeRequest({ operation, skipHealthCheck }: MembershipChangeRequest): Uint8Array {
-  if (operation.kind === "site") return wire.MembershipRequest.encode({ site: operation, skipHealthCheck }).finish();
+export function encodeMembershipChangeRequest({
+  operation,
+  skipHealthCheck,
+}: MembershipChangeRequest): Uint8Array {
+  if (operation.kind === "site")
+    return wire.MembershipRequest.encode({ site: operation, skipHealthCheck }).finish();
   if (operation.kind === "witness")
     return wire.MembershipRequest.encode({ witness: operation.address, skipHealthCheck }).finish();
   return wire.MembershipRequest.encode(
@@ -284,7 +288,12 @@ function admissionFromWire(admit: quorate.internal.v1.AdmitMember.$Properties): 
     ...(standing && { standing }),
     ...(replaces !== undefined && { replaces }),
   };
-  return { kind: "admit", member, ...(former !== undefined && { former }), at: toSafeCounter(admit.at, "at") };
+  return {
+    kind: "admit",
+    member,
+    ...(former !== undefined && { former }),
+    at: toSafeCounter(admit.at, "at"),
+  };
 }
 
 function clusterMemberToWire(

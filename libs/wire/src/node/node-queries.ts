@@ -143,7 +143,11 @@ export function encodeNodeQueryResponse(
 /** Also decodes a {@link StatusWithReports}, whose metrics are empty. @throws {DecodeError} */
 export function decodeStatusWithMetrics(bytes: Uint8Array): StatusWithMetrics {
   const message = decodeMessage("NodeStatus", wire.NodeStatus, bytes);
-  return { ...statusFromWire(message), notes: message.notes.map(statusReportFromWire), metrics: message.metrics };
+  return {
+    ...statusFromWire(message),
+    notes: message.notes.map(statusReportFromWire),
+    metrics: message.metrics,
+  };
 }
 
 /** @throws {DecodeError} */
@@ -164,7 +168,12 @@ export function decodeExpiredLeases(bytes: Uint8Array): ExpiredLeaseList | undef
   return message.expiredLeases.length > 0 ? expiredLeasesFromWire(message) : undefined;
 }
 
-function statusReportFromWire({ sender, kind, json, ageMs }: quorate.internal.v1.Note.$Properties): StatusReportWithAge {
+function statusReportFromWire({
+  sender,
+  kind,
+  json,
+  ageMs,
+}: quorate.internal.v1.Note.$Properties): StatusReportWithAge {
   return { sender: sender ?? "", kind: kind ?? "", json: json ?? "", ageMs: ageMs ?? 0 };
 }
 

@@ -14,7 +14,11 @@ import {
 } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { CommandCost } from "@quorate/state-machine";
-import { responsePartRequestFromWire, responsePartRequestToWire, type ResponsePartRequest } from "./response-parts";
+import {
+  responsePartRequestFromWire,
+  responsePartRequestToWire,
+  type ResponsePartRequest,
+} from "./response-parts";
 import { callerFromWire, callerToWire } from "../etcd-api/auth";
 import { encodeCommandBatch, type RawCommand, type RawRead } from "../log/commands";
 import { decodeLeaseKeepAliveRequest, decodeLeaseTimeToLiveRequest } from "../etcd-api/etcd-requests";
@@ -358,7 +362,10 @@ function resultFromWire(message: WireResult): Result {
     key: key ?? EMPTY_BYTES,
     bytes: bytes ?? 0,
   }));
-  return { ...outcomeFromWire(message), cost: { bytes: toSafeCounter(message.cost.bytes ?? 0, "cost"), keptValues } };
+  return {
+    ...outcomeFromWire(message),
+    cost: { bytes: toSafeCounter(message.cost.bytes ?? 0, "cost"), keptValues },
+  };
 }
 
 function outcomeToWire(result: Result): WireResult {

@@ -17,7 +17,9 @@ export interface StampedCommands {
   readonly after: number;
 }
 
-export function stampedCommandsFromWire(message: quorate.internal.v1.StampedCommands.$Properties): StampedCommands {
+export function stampedCommandsFromWire(
+  message: quorate.internal.v1.StampedCommands.$Properties,
+): StampedCommands {
   return {
     position: message.position ?? 0,
     count: message.count ?? 0,
@@ -49,9 +51,13 @@ export function readStaleCommands(headers: Headers | undefined): StaleCommands |
 }
 
 /** Returns a function that says whether the command at a position of the batch was left out. */
-export function stalePositionFilter(stamps: readonly StampedCommands[], stale: StaleCommands): (batchPosition: number) => boolean {
+export function stalePositionFilter(
+  stamps: readonly StampedCommands[],
+  stale: StaleCommands,
+): (batchPosition: number) => boolean {
   const runs = stale.stamps.map((index) => stamps[index]!);
-  return (batchPosition) => runs.some(({ position, count }) => batchPosition >= position && batchPosition < position + count);
+  return (batchPosition) =>
+    runs.some(({ position, count }) => batchPosition >= position && batchPosition < position + count);
 }
 
 interface TracedBatch {

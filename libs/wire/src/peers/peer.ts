@@ -22,7 +22,11 @@ import type {
   MemberId,
   Message,
 } from "@quorate/raft";
-import { decodeIntegrityMessage, encodeIntegrityMessage, type IntegrityMessage } from "../log/integrity-message";
+import {
+  decodeIntegrityMessage,
+  encodeIntegrityMessage,
+  type IntegrityMessage,
+} from "../log/integrity-message";
 import { termFromWire } from "../raft-numbers";
 
 type Wire = quorate.raft.v1.PeerMessage.$Properties;
@@ -215,7 +219,11 @@ function decodePeerMessage(wire: Wire): Message {
   }
   if (wire.installSnapshot) return decodeInstallSnapshot(wire.installSnapshot);
   if (wire.readIndex) {
-    return { kind: "read-index", term: termFromWire(wire.readIndex.term), id: toSafeCounter(wire.readIndex.id, "id") };
+    return {
+      kind: "read-index",
+      term: termFromWire(wire.readIndex.term),
+      id: toSafeCounter(wire.readIndex.id, "id"),
+    };
   }
   if (wire.readIndexResponse) {
     const { term, id, index } = wire.readIndexResponse;
@@ -228,7 +236,12 @@ function decodePeerMessage(wire: Wire): Message {
   }
   if (wire.preVote) {
     const { term, last, committed } = wire.preVote;
-    return { kind: "pre-vote", term: termFromWire(term), last: decodeEntryId(last), committed: decodeCommittedHint(committed) };
+    return {
+      kind: "pre-vote",
+      term: termFromWire(term),
+      last: decodeEntryId(last),
+      committed: decodeCommittedHint(committed),
+    };
   }
   if (wire.vote) {
     const { term, last, transfer } = wire.vote;
@@ -330,7 +343,12 @@ function decodeEntry(wire: quorate.raft.v1.Entry.$Properties, index: LogIndex): 
 
 function decodeAppendResponse(wire: quorate.raft.v1.AppendResponse.$Properties): AppendResponse {
   const term = termFromWire(wire.term);
-  return { kind: "append-response", term, round: toSafeCounter(wire.round, "round"), outcome: decodeAppendOutcome(wire) };
+  return {
+    kind: "append-response",
+    term,
+    round: toSafeCounter(wire.round, "round"),
+    outcome: decodeAppendOutcome(wire),
+  };
 }
 
 function decodeAppendOutcome({
@@ -339,7 +357,11 @@ function decodeAppendOutcome({
 }: quorate.raft.v1.AppendResponse.$Properties): AppendResponse["outcome"] {
   if (accepted) return { kind: "accepted", match: decodeLogIndex(accepted.match) };
   if (rejected)
-    return { kind: "rejected", previous: decodeLogIndex(rejected.previous), hint: decodeEntryId(rejected.hint) };
+    return {
+      kind: "rejected",
+      previous: decodeLogIndex(rejected.previous),
+      hint: decodeEntryId(rejected.hint),
+    };
   throw new DecodeError("AppendResponse", "it has no outcome");
 }
 

@@ -83,7 +83,9 @@ export function decodeSnapshotRows(bytes: Uint8Array): ColumnRows[] {
 export function encodeSnapshotChunk(chunk: SnapshotChunk): Uint8Array {
   const { summary, ...otherFields } = chunk;
   const versioned = summary && { ...summary, format: SNAPSHOT_FORMAT };
-  return wire.SnapshotChunk.encode(versioned === undefined ? otherFields : { ...otherFields, summary: versioned }).finish();
+  return wire.SnapshotChunk.encode(
+    versioned === undefined ? otherFields : { ...otherFields, summary: versioned },
+  ).finish();
 }
 
 /** The response to a request for a transfer that isn't open any more. */

@@ -92,18 +92,19 @@ const NODE_OPERATIONS: Readonly<Record<NodeOperation, readonly BrokerRole[]>> = 
  * The groups of public subjects. Operators (`admin`) may call every method. Clients may call all methods of some groups, and of the others
  * those that `OPERATIONS` opens to them.
  */
-const API_GROUPS: Readonly<Record<ApiService, { readonly client: readonly string[]; readonly servedBy: Server }>> =
-  {
-    kv: { client: ["*"], servedBy: "gateway" },
-    lease: { client: ["*"], servedBy: "gateway" },
-    auth: { client: ["*"], servedBy: "gateway" },
-    lock: { client: ["*"], servedBy: "gateway" },
-    election: { client: ["*"], servedBy: "gateway" },
-    cluster: { client: methodsForClients("cluster"), servedBy: "gateway" },
-    maintenance: { client: methodsForClients("maintenance"), servedBy: "gateway" },
-    watch: { client: ["create"], servedBy: "fanout" },
-    backup: { client: [], servedBy: "backup" },
-  };
+const API_GROUPS: Readonly<
+  Record<ApiService, { readonly client: readonly string[]; readonly servedBy: Server }>
+> = {
+  kv: { client: ["*"], servedBy: "gateway" },
+  lease: { client: ["*"], servedBy: "gateway" },
+  auth: { client: ["*"], servedBy: "gateway" },
+  lock: { client: ["*"], servedBy: "gateway" },
+  election: { client: ["*"], servedBy: "gateway" },
+  cluster: { client: methodsForClients("cluster"), servedBy: "gateway" },
+  maintenance: { client: methodsForClients("maintenance"), servedBy: "gateway" },
+  watch: { client: ["create"], servedBy: "fanout" },
+  backup: { client: [], servedBy: "backup" },
+};
 
 function methodsForClients(service: ApiService): string[] {
   return operationNames().flatMap((name) => {
@@ -142,7 +143,10 @@ const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) =
       subscribe(["node"], `${internal}.node.${self}.${operation}`),
       publish(senders, `${internal}.node.*.${operation}`),
     ]),
-  feed: ({ internal, self }) => [publish(["node"], `${internal}.feed.${self}`), subscribe(["fanout"], `${internal}.feed.*`)],
+  feed: ({ internal, self }) => [
+    publish(["node"], `${internal}.feed.${self}`),
+    subscribe(["fanout"], `${internal}.feed.*`),
+  ],
   watchOpen: ({ internal }) => [
     publish(["gateway"], `${internal}.watch.open`),
     subscribe(["fanout"], `${internal}.watch.open`, { group: SERVICE_QUEUE.fanout }),
@@ -173,8 +177,14 @@ const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) =
     ]),
   event: ({ api }) => [publish(["fanout"], `${api}.event.>`)],
   anyEvent: ({ events }) => events.map((subject) => subscribe(APPLICATIONS, subject, "any")),
-  agents: ({ internal }) => [publish(["backup"], `${internal}.agent.roll`), subscribe(["backup"], `${internal}.agent.roll`)],
-  tokenUses: ({ internal }) => [publish(NODE_CLIENTS, `${internal}.tokens`), subscribe(NODE_CLIENTS, `${internal}.tokens`)],
+  agents: ({ internal }) => [
+    publish(["backup"], `${internal}.agent.roll`),
+    subscribe(["backup"], `${internal}.agent.roll`),
+  ],
+  tokenUses: ({ internal }) => [
+    publish(NODE_CLIENTS, `${internal}.tokens`),
+    subscribe(NODE_CLIENTS, `${internal}.tokens`),
+  ],
   backupEvent: ({ api }) => [
     publish(["backup"], `${api}.backup.event.*`),
     subscribe(["admin"], `${api}.backup.event.*`, "any"),
@@ -238,7 +248,9 @@ export function brokerPermissions(cluster: ClusterName, brokerUser: BrokerUser):
     api: `quorate.${cluster}`,
     self: brokerUser.member ?? "*",
     user: brokerUser.user,
-    events: brokerUser.eventPrefixes?.map((prefix) => prefixEventsSubject(subjects, prefix)!) ?? [subjects.anyEvent],
+    events: brokerUser.eventPrefixes?.map((prefix) => prefixEventsSubject(subjects, prefix)!) ?? [
+      subjects.anyEvent,
+    ],
   };
   const granted = [...Object.values(GRANTS).flatMap((grants) => grants(context)), ...DISCOVERY].filter(
     ({ roles }) => roles.some((role) => brokerUser.roles.includes(role)),
@@ -276,7 +288,9 @@ export function brokerUserOptions(cluster: ClusterName, brokerUser: BrokerUser):
   const subjects = new Subjects(cluster);
   let inboxPrefix: string = ANONYMOUS_INBOX;
   if (brokerUser.user !== undefined)
-    inboxPrefix = brokerUser.roles.includes("node") ? subjects.nodeInbox(brokerUser.user) : subjects.inbox(brokerUser.user);
+    inboxPrefix = brokerUser.roles.includes("node")
+      ? subjects.nodeInbox(brokerUser.user)
+      : subjects.inbox(brokerUser.user);
   return {
     inboxPrefix,
     acceptsReply: (reply, subject) =>

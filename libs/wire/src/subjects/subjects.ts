@@ -150,7 +150,8 @@ export function senderOf(subject: string): bigint | undefined {
 /** Returns the only member that answers on a subject of {@link Subjects.node}. `undefined` for any other subject. */
 export function respondingMember(subject: string): bigint | undefined {
   const [prefix, , group, member, operation, ...extraTokens] = subject.split(".");
-  if (prefix !== "q" || group !== "node" || operation === undefined || extraTokens.length > 0) return undefined;
+  if (prefix !== "q" || group !== "node" || operation === undefined || extraTokens.length > 0)
+    return undefined;
   return member !== undefined && /^[0-9a-f]{1,16}$/.test(member) ? parseHexId(member) : undefined;
 }
 

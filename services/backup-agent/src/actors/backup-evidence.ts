@@ -60,7 +60,10 @@ export class BackupEvidence {
 
   /** True if a broken chain means that backups were lost: the history was once restorable, or has backups that aren't. */
   get hadBackups(): boolean {
-    return this.#syncHistory().reached !== undefined || (this.dependencies.catalog.ownHistory?.ownBackups.length ?? 0) > 0;
+    return (
+      this.#syncHistory().reached !== undefined ||
+      (this.dependencies.catalog.ownHistory?.ownBackups.length ?? 0) > 0
+    );
   }
 
   /**
@@ -112,7 +115,9 @@ export class BackupEvidence {
   /** True if writes are unsaved that may be of any age, because the date of the last backup says nothing about its state. */
   get isLagUnknown(): boolean {
     const { newestRestorable } = this.dependencies.catalog;
-    return newestRestorable?.isLeaderless === true && this.#lastSavedIndex() < 0 && this.#observations.length > 0;
+    return (
+      newestRestorable?.isLeaderless === true && this.#lastSavedIndex() < 0 && this.#observations.length > 0
+    );
   }
 
   /** Says why the own history can't be restored as far as it was backed up; `undefined` if it can. */
@@ -164,5 +169,7 @@ export class BackupEvidence {
 }
 
 function isBefore(position: BackupPosition, other: BackupPosition | undefined): boolean {
-  return other !== undefined && (position.revision < other.revision || position.appliedIndex < other.appliedIndex);
+  return (
+    other !== undefined && (position.revision < other.revision || position.appliedIndex < other.appliedIndex)
+  );
 }

@@ -18,7 +18,12 @@ import { summarizeBackup, type BackupNotice } from "../agent-status";
 import { SourceError, type ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
 import type { MemberStateReader } from "../source/member-state-reader";
-import { BackupAbortedError, type BackupWriteOptions, type BackupWriter, type RunControl } from "./backup-writer";
+import {
+  BackupAbortedError,
+  type BackupWriteOptions,
+  type BackupWriter,
+  type RunControl,
+} from "./backup-writer";
 import { checkEncryption, type EncryptionChoice } from "./encryption-rule";
 import type { HistoryTracker } from "./history-tracker";
 import { inSpan } from "./in-span";
@@ -159,7 +164,11 @@ export class BackupRun {
   async #awaitUpToDateView(
     begunAt: number,
     control: RunControl,
-  ): Promise<{ view: ClusterView; backupsBeforeView: ReadonlySet<BackupRecord>; chooseStream: ChooseStream | undefined }> {
+  ): Promise<{
+    view: ClusterView;
+    backupsBeforeView: ReadonlySet<BackupRecord>;
+    chooseStream: ChooseStream | undefined;
+  }> {
     const { catalog, tracker, clock } = this.dependencies;
     // Under load, followers never catch up with the index of the same survey. A member that replays its log may know earlier voters.
     const targetIndexByVoters = new Map<string, number>();
@@ -171,7 +180,8 @@ export class BackupRun {
       const voters = [clusterId, ...votersOf(newestVoterSets(statuses))].join();
       const isCurrent =
         view.isCurrent ||
-        (acknowledgedIndex !== undefined && appliedIndex >= targetIndexByVoters.getOrInsert(voters, acknowledgedIndex));
+        (acknowledgedIndex !== undefined &&
+          appliedIndex >= targetIndexByVoters.getOrInsert(voters, acknowledgedIndex));
       if (isCurrent || clock.now() - begunAt >= (hasLeader ? WAIT_MS.member : WAIT_MS.leader))
         return { view: { ...view, isCurrent }, backupsBeforeView, chooseStream };
       await this.#wait(control);
@@ -206,10 +216,15 @@ export class BackupRun {
   }
 
   /** Returns the newest backup if an incremental one can continue it. @param backupsBeforeView The backups from before `view`. */
-  async #parentFor(view: ClusterView, backupsBeforeView: ReadonlySet<BackupRecord>): Promise<BackupRecord | undefined> {
+  async #parentFor(
+    view: ClusterView,
+    backupsBeforeView: ReadonlySet<BackupRecord>,
+  ): Promise<BackupRecord | undefined> {
     const { catalog } = this.dependencies;
     // A segment that was written meanwhile would make the cluster seem older than its backups.
-    let parent = catalog.backups.findLast((backup) => backup.stream === undefined || backupsBeforeView.has(backup));
+    let parent = catalog.backups.findLast(
+      (backup) => backup.stream === undefined || backupsBeforeView.has(backup),
+    );
     if (parent !== undefined && !(await this.dependencies.repository.has(parent))) {
       // Another program has removed or corrupted it.
       catalog.forget(parent);
@@ -224,7 +239,8 @@ export class BackupRun {
     // Without its digest, a rollback since that backup would go unseen, and the chain would join two histories.
     if (parent.label !== undefined && parent.endDigest === undefined)
       return this.#makeFullInstead("the lineage of the last backup is lost");
-    if (lastRankChangeTime(view.lineage) > lastRankChangeTime(parent.lineage)) return this.#makeFullInstead(KEPT_IN_PLACE_REASON);
+    if (lastRankChangeTime(view.lineage) > lastRankChangeTime(parent.lineage))
+      return this.#makeFullInstead(KEPT_IN_PLACE_REASON);
     const link = chainLinksById(catalog.backups).get(parent.id);
     if (link === undefined) return this.#makeFullInstead("a backup that the last one continues is missing");
     const isLong = parent.stream

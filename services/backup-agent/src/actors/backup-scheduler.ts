@@ -141,7 +141,11 @@ export class BackupScheduler {
     const request = this.#requests.shift();
     if (request !== undefined) return this.#begin(request.kind, () => this.#backUp(request, true));
     // A full target accepts no backup, and old backups are normally removed only after a new one. So they are removed here.
-    if (health.targetFault !== undefined && this.#tryReserveExtraRun("remove") && retention.expired.length > 0)
+    if (
+      health.targetFault !== undefined &&
+      this.#tryReserveExtraRun("remove") &&
+      retention.expired.length > 0
+    )
       return this.#begin("remove", () => this.#removeOld());
     const run = this.#nextRun();
     if (run === "verify") this.#begin(run, () => this.#verify());
@@ -213,7 +217,8 @@ export class BackupScheduler {
   #repairRun(): DueRun | undefined {
     const { catalog, evidence, health, metrics } = this.dependencies;
     const fault = catalog.running && evidence.chainFault;
-    if ((fault === undefined && !evidence.isLagUnknown) || !this.#tryReserveExtraRun("repair")) return undefined;
+    if ((fault === undefined && !evidence.isLagUnknown) || !this.#tryReserveExtraRun("repair"))
+      return undefined;
     if (fault !== undefined && evidence.hadBackups) {
       metrics().runs.failed.value += 1;
       health.fail("the newest backups can't be restored", new Error(fault));
@@ -274,7 +279,17 @@ export class BackupScheduler {
 
   /** Lists the backups in the store. They show which runs were missed. */
   async #open(): Promise<void> {
-    const { catalog, continuous, monitor, retention, health, clock, wall, logger, dueRuns: due } = this.dependencies;
+    const {
+      catalog,
+      continuous,
+      monitor,
+      retention,
+      health,
+      clock,
+      wall,
+      logger,
+      dueRuns: due,
+    } = this.dependencies;
     try {
       await monitor.listAndTrack();
       await retention.sweep();
@@ -304,8 +319,19 @@ export class BackupScheduler {
   }
 
   async #backUp({ kind, notify, trace, bytesPerSecond }: BackupRequest, isRequested = false): Promise<void> {
-    const { run, monitor, dueRuns: due, timestamps, health, abort, clock, wall, logger, metrics, publish } =
-      this.dependencies;
+    const {
+      run,
+      monitor,
+      dueRuns: due,
+      timestamps,
+      health,
+      abort,
+      clock,
+      wall,
+      logger,
+      metrics,
+      publish,
+    } = this.dependencies;
     const startedAt = clock.now();
     const wallStartedAt = wall.wallNow();
     publish("started", { kind });

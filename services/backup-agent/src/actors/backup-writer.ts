@@ -127,7 +127,12 @@ export class BackupWriter {
     try {
       const chunks = unlessAborted(reading.chunks(), signal);
       return await inSpan(tracer.startSpan("backup-agent transfer", trace), () =>
-        repository.write({ ...head, isUrgent: options.isUrgent === true }, chunks, end, progressUnlessAborted),
+        repository.write(
+          { ...head, isUrgent: options.isUrgent === true },
+          chunks,
+          end,
+          progressUnlessAborted,
+        ),
       );
     } catch (error) {
       await this.#discard(head);

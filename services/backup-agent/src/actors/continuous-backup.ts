@@ -104,7 +104,8 @@ export class ContinuousBackup {
     const streamIdentity = { stream: last.stream.id, lineage, branch: own.branch };
     this.#end = { ...streamIdentity, revision, appliedIndex, endDigest, starts, checkedIndex: appliedIndex };
     // A verification may break the chain before the first step has seen it intact.
-    if (chainToStreamEnd(catalog.backups, this.#end) !== undefined) this.#restorableStream = streamIdentity.stream;
+    if (chainToStreamEnd(catalog.backups, this.#end) !== undefined)
+      this.#restorableStream = streamIdentity.stream;
   }
 
   /** Gives up the stream. A full backup then begins another one. */
@@ -122,7 +123,10 @@ export class ContinuousBackup {
     const chain = this.#chain;
     if (chain !== undefined && !hasOutgrownBase(chain)) return undefined;
     const isConsecutive = now - at < 5 * FULL_BACKOFF_MS.max;
-    this.#lastFull = { at: now, waitMs: isConsecutive ? Math.min(2 * waitMs, FULL_BACKOFF_MS.max) : FULL_BACKOFF_MS.min };
+    this.#lastFull = {
+      at: now,
+      waitMs: isConsecutive ? Math.min(2 * waitMs, FULL_BACKOFF_MS.max) : FULL_BACKOFF_MS.min,
+    };
     if (this.#end === undefined) return this.#whyNoStream;
     if (chain === undefined && this.#restorableStream === this.#end.stream) {
       this.#restorableStream = undefined;
@@ -266,7 +270,11 @@ export class ContinuousBackup {
       isHashed: false,
       isUrgent: true,
     };
-    const segment = await writer.write(view, reading, writeOptions, { signal, progress, trace: span?.context });
+    const segment = await writer.write(view, reading, writeOptions, {
+      signal,
+      progress,
+      trace: span?.context,
+    });
     const { id, revision, appliedIndex, endDigest, data } = segment;
     catalog.add(segment);
     if (this.#end === end)
@@ -294,7 +302,8 @@ export class ContinuousBackup {
     const last = backups.findLast((backup) => backup.stream?.id === stream && backup.revision === revision);
     if (last?.keyCount !== undefined || addedKeys === undefined) return last?.keyCount;
     const base = backups.find(
-      (backup) => backup.kind === "full" && backup.stream?.id === stream && backup.revision === addedKeys.sinceRevision,
+      (backup) =>
+        backup.kind === "full" && backup.stream?.id === stream && backup.revision === addedKeys.sinceRevision,
     );
     return base && base.keys + addedKeys.count;
   }

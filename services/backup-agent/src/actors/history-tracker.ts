@@ -121,7 +121,8 @@ export class HistoryTracker {
     const hasEntries = this.#hasEntriesOf(backup, view);
     if (hasEntries === false) return false;
     const compared = `${id} ${view.revision} ${view.effectHash}`;
-    const hasEvents = compared === this.#lastComparison || (await this.dependencies.source.continues(view, backup));
+    const hasEvents =
+      compared === this.#lastComparison || (await this.dependencies.source.continues(view, backup));
     if (hasEvents === true) this.#lastComparison = compared;
     const continues = hasEvents ?? hasEntries;
     if (continues === true) this.#proven = { id, appliedIndex, starts: view.starts };

@@ -37,7 +37,8 @@ export class RevisionTimestamps {
     this.#view = view;
     if (last?.revision === revision && timestamps.at(-2)?.revision === revision) timestamps.pop();
     timestamps.push({ time, revision });
-    if (timestamps.length > TIMESTAMPS_MAX) this.#timestamps = timestamps.filter((_, index) => index % 2 === 0);
+    if (timestamps.length > TIMESTAMPS_MAX)
+      this.#timestamps = timestamps.filter((_, index) => index % 2 === 0);
   }
 
   /** Returns the timestamps for a backup that ends at `revision`. */
@@ -58,5 +59,7 @@ export class RevisionTimestamps {
 
 /** True if all members answer, and have applied all that they have. */
 function isQuiescent({ statuses, members }: ClusterView): boolean {
-  return statuses.length === members.length && statuses.every((status) => status.appliedIndex === status.lastIndex);
+  return (
+    statuses.length === members.length && statuses.every((status) => status.appliedIndex === status.lastIndex)
+  );
 }

@@ -22,7 +22,8 @@ export function whyStreamBreaks(
   const clusterLineage = view.lineage;
   if (!isSameCluster(streamLineage, clusterLineage)) return "the last backup is of another cluster";
   if (lastRankChangeTime(clusterLineage) > lastRankChangeTime(streamLineage)) return KEPT_IN_PLACE_REASON;
-  const isRolledBack = view.appliedIndex >= end.appliedIndex && hasKeptEntries(end, view.startLists) === false;
+  const isRolledBack =
+    view.appliedIndex >= end.appliedIndex && hasKeptEntries(end, view.startLists) === false;
   return isRolledBack || hasLostWrites(end, view)
     ? "the cluster has lost writes that the backups have"
     : undefined;
@@ -53,11 +54,17 @@ export const KEPT_IN_PLACE_REASON = "the cluster was kept in place of another on
 /** Returns the time of the last recovery or failover that a cluster comes from or has outlived; 0: none. */
 export function lastRankChangeTime(lineage: Lineage | undefined): number {
   if (lineage === undefined) return 0;
-  return (lineage.outlived ?? []).reduce((last, recovery) => Math.max(last, recovery.orderedAt), recoveryConfirmedAt(lineage));
+  return (lineage.outlived ?? []).reduce(
+    (last, recovery) => Math.max(last, recovery.orderedAt),
+    recoveryConfirmedAt(lineage),
+  );
 }
 
 /** Returns the backups that a restore of the stream's end reads; `undefined` if no full backup leads there. */
-export function chainToStreamEnd(backups: readonly BackupRecord[], end: StreamEnd): BackupRecord[] | undefined {
+export function chainToStreamEnd(
+  backups: readonly BackupRecord[],
+  end: StreamEnd,
+): BackupRecord[] | undefined {
   const base = backups.findLast(({ kind, stream }) => kind === "full" && stream?.id === end.stream);
   // In an idle cluster, the full backup may be some elections ahead of the last segment.
   return base && chainInStream(backups, base, Math.max(end.appliedIndex, base.appliedIndex));

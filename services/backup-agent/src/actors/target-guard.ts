@@ -120,7 +120,10 @@ export class TargetGuard {
     this.#knownFullIds = fulls;
     const { agent, host, target } = this.access;
     const isUpToDate = (remembered: { readonly fulls: readonly string[] } & TargetAccess): boolean =>
-      isDeepStrictEqual([remembered.agent, remembered.host, remembered.target, remembered.fulls], [agent, host, target, fulls]);
+      isDeepStrictEqual(
+        [remembered.agent, remembered.host, remembered.target, remembered.fulls],
+        [agent, host, target, fulls],
+      );
     const members = [...(view?.knownTargets ?? [])].filter(([, known]) => !known.some(isUpToDate));
     await this.dependencies.source.remember(
       members.map(([member]) => member),
@@ -131,6 +134,8 @@ export class TargetGuard {
   /** Backups that can't be read, or have another key, show just as well that this is the known target. */
   #listedIds(): string[] {
     const { histories, problems } = this.dependencies.catalog;
-    return [...new Set([...histories.flatMap(({ ownBackups: made }) => made), ...problems].map(({ id }) => id))];
+    return [
+      ...new Set([...histories.flatMap(({ ownBackups: made }) => made), ...problems].map(({ id }) => id)),
+    ];
   }
 }

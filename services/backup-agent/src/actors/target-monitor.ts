@@ -1,4 +1,10 @@
-import { branchesOf, lastBackupTime, type BackupCatalog, type BackupRecord, type History } from "@quorate/backup";
+import {
+  branchesOf,
+  lastBackupTime,
+  type BackupCatalog,
+  type BackupRecord,
+  type History,
+} from "@quorate/backup";
 import { messageOf, type Clock } from "@quorate/base";
 import type { Logger } from "@quorate/telemetry";
 import type { AgentMetrics } from "../agent-metrics";
@@ -58,7 +64,9 @@ export class TargetMonitor {
     if (reason !== undefined) return reason;
     if (this.#listedAt === undefined) return "the target was not listed yet";
     const ageMs = this.dependencies.clock.now() - this.#listedAt;
-    return ageMs < LISTING_STALE_MS ? undefined : `the target was not listed for ${Math.floor(ageMs / 1000)} s`;
+    return ageMs < LISTING_STALE_MS
+      ? undefined
+      : `the target was not listed for ${Math.floor(ageMs / 1000)} s`;
   }
 
   /** The histories of other clusters that may still run. */

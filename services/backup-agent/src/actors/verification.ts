@@ -55,7 +55,13 @@ type ChainToVerify = Pick<BackupChain<BackupRecord>, "chain" | "revision" | "ind
 /** Backups don't record verifications. So an agent's first one goes back a day, with an hour to spare. */
 const FIRST_LOOK_BACK_MS = 25 * 60 * 60 * 1000;
 /** These errors say that the backups are wrong, and not that the store or the scratch directory has failed. */
-export const CORRUPTION_CODES = ["backup-damaged", "hash-mismatch", "replay-mismatch", "restore", "event-format"];
+export const CORRUPTION_CODES = [
+  "backup-damaged",
+  "hash-mismatch",
+  "replay-mismatch",
+  "restore",
+  "event-format",
+];
 
 export class Verification {
   /** Chains that ended before this time are not checked, in milliseconds since 1970. */
@@ -95,7 +101,9 @@ export class Verification {
       // A segment may have been merged meanwhile.
       const backup =
         catalog.backups.find(({ id }) => id === end.id) ??
-        catalog.backups.find((candidate) => isSameStream(candidate, end) && candidate.appliedIndex >= end.appliedIndex);
+        catalog.backups.find(
+          (candidate) => isSameStream(candidate, end) && candidate.appliedIndex >= end.appliedIndex,
+        );
       if (backup !== undefined)
         catalog.markUnusable(
           backup,
@@ -118,7 +126,9 @@ export class Verification {
     return hash;
   }
 
-  async #checkEarlierChains(progress: () => void): Promise<Pick<VerificationResult, "earlierChains" | "isComplete">> {
+  async #checkEarlierChains(
+    progress: () => void,
+  ): Promise<Pick<VerificationResult, "earlierChains" | "isComplete">> {
     const { catalog, wall, isFullBackupUrgent: mustYield } = this.dependencies;
     const since = (this.#since ??= wall.wallNow() - FIRST_LOOK_BACK_MS);
     const fulls = catalog.backups.filter(({ kind, createdAt }) => kind === "full" && createdAt >= since);

@@ -89,7 +89,12 @@ export class MemberSource {
       statuses.map(
         ({ memberId }) =>
           new Promise((resolve) =>
-            transport.request(subjects.node(memberId, "status"), request, { timeoutMs: TIMELINE_TIMEOUT_MS }, resolve),
+            transport.request(
+              subjects.node(memberId, "status"),
+              request,
+              { timeoutMs: TIMELINE_TIMEOUT_MS },
+              resolve,
+            ),
           ),
       ),
     );
@@ -112,7 +117,9 @@ export class MemberSource {
     // The backup's last revision is read again, for its digest. Revision 1 has no events, and 0 would ask for everything.
     const filter = { since: after === undefined ? 0 : Math.max(1, after.revision - 1), sinceIndex };
     const rate = bytesPerSecond && Math.min(bytesPerSecond, this.bytesPerSecondMax ?? Infinity);
-    const { member, chunks } = await withSourceErrors(this.#states.open(statuses, filter, appliedIndex, rate));
+    const { member, chunks } = await withSourceErrors(
+      this.#states.open(statuses, filter, appliedIndex, rate),
+    );
     const reading = await MemberStateReader.begin(chunks, member, after);
     if (reading.appliedIndex >= appliedIndex) return reading;
     reading[Symbol.dispose]();

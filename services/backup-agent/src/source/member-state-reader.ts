@@ -11,7 +11,13 @@ import {
   type StateChunks,
 } from "@quorate/state-source";
 import { encodeSnapshotRows, type ColumnRows, type NodeStatus } from "@quorate/wire";
-import { type PreviousBackupEnd, DivergedError, SourceError, type StateTotal, withSourceErrors } from "./backup-source";
+import {
+  type PreviousBackupEnd,
+  DivergedError,
+  SourceError,
+  type StateTotal,
+  withSourceErrors,
+} from "./backup-source";
 
 /** Reads a member's state. The first chunk is read at once, because it has the revision of the state. */
 export class MemberStateReader implements Disposable {
@@ -174,7 +180,8 @@ export class MemberStateReader implements Disposable {
     const count = first < 0 ? keys.length : first;
     if (count === 0) return encoded;
     this.#skipped.rows += count;
-    for (let index = 0; index < count; index += 1) this.#skipped.bytes += keys[index]!.length + values[index]!.length;
+    for (let index = 0; index < count; index += 1)
+      this.#skipped.bytes += keys[index]!.length + values[index]!.length;
     const newRows: ColumnRows = { column, keys: keys.slice(count), values: values.slice(count) };
     return encodeSnapshotRows(columns.map((rows) => (rows === events ? newRows : rows)));
   }

@@ -179,7 +179,11 @@ export function checkDecodable(
 }
 
 /** Returns whether the caller requires a leader and none is known. If so, it fails the call. */
-export function failIfNoLeader(context: CallContext, tracker: LeaderTracker, done: ResponseCallback): boolean {
+export function failIfNoLeader(
+  context: CallContext,
+  tracker: LeaderTracker,
+  done: ResponseCallback,
+): boolean {
   if (!context.requireLeader || !tracker.isLeaderMissing) return false;
   fail(done, "no-leader");
   return true;

@@ -257,7 +257,12 @@ export class AuthApi {
   }
 
   /** Issues a token. A restored cluster has no token key, because its members must have equal states. Its first login sets one through the log. */
-  #issueToken({ access, header }: AuthSnapshot, user: User, context: CallContext, done: ResponseCallback): void {
+  #issueToken(
+    { access, header }: AuthSnapshot,
+    user: User,
+    context: CallContext,
+    done: ResponseCallback,
+  ): void {
     const { view, tokens, randomTokenKey } = this.dependencies;
     if (access.state.tokenKey !== "") {
       // Only the web UI logs in like this. Its token must stay invalid after a logout, even if all gateways restart.

@@ -48,7 +48,12 @@ export class LargeResponseDelivery {
    *
    * @param borrowedHeader The beginning of the response. It is copied.
    */
-  deliver(borrowedHeader: Uint8Array, parts: PartFetcher, context: CallContext, done: ResponseCallback): void {
+  deliver(
+    borrowedHeader: Uint8Array,
+    parts: PartFetcher,
+    context: CallContext,
+    done: ResponseCallback,
+  ): void {
     const header = new Uint8Array(borrowedHeader);
     // Streamed parts become garbage, which must be collected as fast as they come.
     parts.sizeListeners.push((bytes) => void this.budget.recordArrival(bytes));
@@ -87,8 +92,14 @@ export class LargeResponseDelivery {
    *
    * @param granted Called once, possibly at once. The reservation must be released.
    */
-  reserveForJoining(flow: FlowKey, isOfWrite: boolean, bytes: number, granted: (reservation: MemoryReservation) => void): void {
-    const usesWriteBudget = isOfWrite && bytes <= this.#joinedWrites.bytesMax && !this.budget.hasCapacity(bytes, true);
+  reserveForJoining(
+    flow: FlowKey,
+    isOfWrite: boolean,
+    bytes: number,
+    granted: (reservation: MemoryReservation) => void,
+  ): void {
+    const usesWriteBudget =
+      isOfWrite && bytes <= this.#joinedWrites.bytesMax && !this.budget.hasCapacity(bytes, true);
     const reservation = (usesWriteBudget ? this.#joinedWrites : this.budget).open(flow);
     reservation.takeAll(bytes, () => granted(reservation));
   }

@@ -129,7 +129,8 @@ export class ResponseBudget {
         reserved = bytes;
         this.#request(holder, { bytes, isLast: false, onSettled: () => onSettled() });
       },
-      takeAll: (bytes, onSettled) => this.#request(holder, { bytes, isLast: true, onSettled: () => onSettled() }),
+      takeAll: (bytes, onSettled) =>
+        this.#request(holder, { bytes, isLast: true, onSettled: () => onSettled() }),
       release: () => {
         this.#drop(holder);
         this.#serve();
@@ -172,7 +173,8 @@ export class ResponseBudget {
     const ticket = this.#queue.next;
     if (ticket === undefined) return false;
     const next = ticket.item;
-    if (first !== undefined && !this.#fitsBehind(addedLargeBytes(next), next.pendingRequest!.isLast)) return false;
+    if (first !== undefined && !this.#fitsBehind(addedLargeBytes(next), next.pendingRequest!.isLast))
+      return false;
     this.#queue.take(ticket);
     next.ticket = undefined;
     this.#stopGrowing(next);
@@ -219,7 +221,13 @@ export class ResponseBudget {
     const { bytesMax } = this.options;
     if (this.#largeBytes === 0) return true;
     const completeBytes = this.#largeBytes - this.#behindBytes;
-    if (ownBytes === 0 && this.memory.isUnderPressure && completeBytes > 0 && completeBytes + bytes > bytesMax / 4) return false;
+    if (
+      ownBytes === 0 &&
+      this.memory.isUnderPressure &&
+      completeBytes > 0 &&
+      completeBytes + bytes > bytesMax / 4
+    )
+      return false;
     return this.#largeBytes + bytes <= bytesMax;
   }
 
@@ -295,6 +303,11 @@ export function respondWithReservation(
 ): void {
   let isRetained = false;
   const release = (): void => reservation.release();
-  done({ kind: "ok", bytes, ...remainder, memoryHandle: { retain: () => void (isRetained = true), release } });
+  done({
+    kind: "ok",
+    bytes,
+    ...remainder,
+    memoryHandle: { retain: () => void (isRetained = true), release },
+  });
   if (!isRetained) release();
 }

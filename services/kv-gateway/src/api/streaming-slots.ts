@@ -34,8 +34,11 @@ export class StreamingSlots {
     const release = (): void => {
       globalSlot.release();
       connectionSlot.release();
-      if (connectionBudget.usedBytes === 0 && this.#byConnection.get(connection) === connectionBudget) this.#byConnection.delete(connection);
+      if (connectionBudget.usedBytes === 0 && this.#byConnection.get(connection) === connectionBudget)
+        this.#byConnection.delete(connection);
     };
-    connectionSlot.takeAll(PREFETCH_BYTES, () => globalSlot.takeAll(PREFETCH_BYTES, () => admitted({ release })));
+    connectionSlot.takeAll(PREFETCH_BYTES, () =>
+      globalSlot.takeAll(PREFETCH_BYTES, () => admitted({ release })),
+    );
   }
 }

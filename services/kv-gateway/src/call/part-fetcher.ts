@@ -139,7 +139,8 @@ export class PartFetcher {
   #onResponse(index: number, result: RequestResult): void {
     if (result.kind !== "answer") {
       const timeoutMs = result.kind === "no-responders" ? DISCONNECTED_TIMEOUT_MS : GIVE_UP_MS;
-      if (this.#done !== undefined && this.clock.now() - this.#waitingSince > timeoutMs) return this.#failAsLost();
+      if (this.#done !== undefined && this.clock.now() - this.#waitingSince > timeoutMs)
+        return this.#failAsLost();
       this.clock.setTimer(RETRY_MS, () => {
         if (!this.#closed) this.#requestPart(index);
       });

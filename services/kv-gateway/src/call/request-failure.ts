@@ -73,7 +73,10 @@ export function toClientStatus(failure: RequestFailure): GrpcStatus {
 }
 
 /** Returns the machine-readable form of a failure: its name and fields. */
-export function toFailureIdentity({ code, quota, epoch }: RequestFailure): { name: FailureCode; details?: string } {
+export function toFailureIdentity({ code, quota, epoch }: RequestFailure): {
+  name: FailureCode;
+  details?: string;
+} {
   if (epoch !== undefined) return { name: code, details: epochDetails(epoch) };
   return quota === undefined ? { name: code } : { name: code, details: quotaDetails(quota) };
 }

@@ -37,7 +37,9 @@ export class Certificates {
         // The process goes on with the last good certificate if a file is corrupt.
         if (expiryTimes.length === 0) return this.#expiries.filter((each) => each.flag === flag);
         // A chain needs all its certificates. A list of CAs may still hold one that was replaced.
-        return [{ flag, path, expiresAt: flag.endsWith("ca-file") ? maxOf(expiryTimes) : minOf(expiryTimes) }];
+        return [
+          { flag, path, expiresAt: flag.endsWith("ca-file") ? maxOf(expiryTimes) : minOf(expiryTimes) },
+        ];
       }),
     );
     this.#expiries = expiries.flat();

@@ -65,7 +65,9 @@ export class GatewayMetrics {
     this.gateway.queries.metrics(member, statusTimeoutMs, (status) => {
       if (leader === undefined || leader === member)
         return finish(status, leader === member && status !== undefined);
-      this.gateway.queries.statusReports(leader, statusTimeoutMs, (leaderStatus) => finish(status, leaderStatus !== undefined, leaderStatus));
+      this.gateway.queries.statusReports(leader, statusTimeoutMs, (leaderStatus) =>
+        finish(status, leaderStatus !== undefined, leaderStatus),
+      );
     });
   }
 

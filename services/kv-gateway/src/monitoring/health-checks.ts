@@ -113,7 +113,9 @@ export class HealthChecks {
     const ifShouldBeReadable = (next: () => void): void => {
       if (memberLiveness === undefined || transport.status !== "connected" || stopNotice.isStopping)
         return done(undefined);
-      runHealthChecks(memberLiveness.readPreconditions, (faults) => (faults.some(Boolean) ? done(undefined) : next()));
+      runHealthChecks(memberLiveness.readPreconditions, (faults) =>
+        faults.some(Boolean) ? done(undefined) : next(),
+      );
     };
     ifShouldBeReadable(() =>
       this.#read(true, (fault, code) =>

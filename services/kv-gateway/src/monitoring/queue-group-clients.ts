@@ -13,7 +13,8 @@ export class QueueGroupClients {
 
   /** The names of the applications that were seen in the last minutes. */
   get names(): string[] {
-    for (const [name, seenAt] of this.#seenAt) if (this.clock.now() - seenAt >= RETENTION_MS) this.#seenAt.delete(name);
+    for (const [name, seenAt] of this.#seenAt)
+      if (this.clock.now() - seenAt >= RETENTION_MS) this.#seenAt.delete(name);
     return [...this.#seenAt.keys()];
   }
 

@@ -40,7 +40,10 @@ export function apiMethods(
       const rateLimited = gateway.rates.method(name, call(gateway));
       const checked = checkedMethod(name, permission, rateLimited, login, audit);
       const method = name === "etcdserverpb.KV/Range" ? refusingProbeAtLearner(checked, gateway) : checked;
-      unary[name] = countedMethod(gateway.traces.method(name, withFirstChecks(method, request, gateway)), meter);
+      unary[name] = countedMethod(
+        gateway.traces.method(name, withFirstChecks(method, request, gateway)),
+        meter,
+      );
     }
     if (stream !== undefined) {
       const paced = gateway.streamPacer.stream(name, stream(gateway));

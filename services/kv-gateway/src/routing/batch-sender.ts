@@ -10,7 +10,12 @@ import {
   DeadlineTimer,
 } from "@quorate/base";
 import type { RoutedCall, Attempt } from "../call/routed-call";
-import { definiteFailure, tooManyRequests, unknownOutcome, type RequestFailure } from "../call/request-failure";
+import {
+  definiteFailure,
+  tooManyRequests,
+  unknownOutcome,
+  type RequestFailure,
+} from "../call/request-failure";
 import type { NewestRevision } from "./newest-revision";
 import { CallQueue, type CallQueueOptions, type QueueLimit } from "./call-queue";
 

@@ -145,19 +145,24 @@ describe("CallQueue", () => {
   it.each([
     ["a large answer", range("/a/b/c"), 500 * KIB, 0],
     ["a range that took long", range("/a/b/", "/a/b0"), 10, 30],
-  ])("expects the next call of a connection to cost as much as %s did", (_, request, responseBytes, workMs) => {
-    const { queue, push, order } = build();
-    const read = { kind: "slice", isWrite: false, request };
-    const other = { ...read, request: range("other"), address: "10.0.0.2:1" };
-    const calls = [push("/a/b/c", read), push("other", other)];
-    const results = [responseBytes, 10].map((bytes) => ({ ok: true, bytes: new Uint8Array(bytes) }) as const);
-    queue.costs.learn(queue.takeBatch(), results, workMs);
-    push("/a/b/c", read);
-    for (let at = 0; at < 100; at += 1) push("other", other);
-    expect(order().indexOf("/a/b/c")).toBe(100);
-    queue.costs.learn(calls, [results[1]!, results[1]!], 0);
-    expect(queue.costs.estimate(calls[0]!)).toBe(queue.costs.estimate(calls[1]!));
-  });
+  ])(
+    "expects the next call of a connection to cost as much as %s did",
+    (_, request, responseBytes, workMs) => {
+      const { queue, push, order } = build();
+      const read = { kind: "slice", isWrite: false, request };
+      const other = { ...read, request: range("other"), address: "10.0.0.2:1" };
+      const calls = [push("/a/b/c", read), push("other", other)];
+      const results = [responseBytes, 10].map(
+        (bytes) => ({ ok: true, bytes: new Uint8Array(bytes) }) as const,
+      );
+      queue.costs.learn(queue.takeBatch(), results, workMs);
+      push("/a/b/c", read);
+      for (let at = 0; at < 100; at += 1) push("other", other);
+      expect(order().indexOf("/a/b/c")).toBe(100);
+      queue.costs.learn(calls, [results[1]!, results[1]!], 0);
+      expect(queue.costs.estimate(calls[0]!)).toBe(queue.costs.estimate(calls[1]!));
+    },
+  );
 
   it("refuses the largest consumer when it is full, and not the newcomer", () => {
     const { push, flood, refused, queue } = build({ callsMax: 10 });

@@ -23,7 +23,12 @@ const UNDER_PRESSURE = { bytesMax: 6 * 1024 * 1024, callBytes: 4 * 1024 };
 /** The fraction of its limits above which a queue counts as filling up. */
 const FILLING_FRACTION = 1 / 16;
 /** The kinds of calls that free memory, so a shortage never refuses them. */
-const MEMORY_FREEING_KINDS: ReadonlySet<CallKind> = new Set(["delete-range", "compact", "lease-revoke", "alarm"]);
+const MEMORY_FREEING_KINDS: ReadonlySet<CallKind> = new Set([
+  "delete-range",
+  "compact",
+  "lease-revoke",
+  "alarm",
+]);
 
 /** The limit that a call has run into. */
 export type QueueLimit = "memory" | "waiting-requests";
@@ -104,7 +109,9 @@ export class CallQueue<C extends RoutedCall> {
       remaining.cost -= cost;
       return true;
     };
-    const firstUnfitting = this.#requeued.findIndex((call) => !call.settled && !accepts(call, this.costs.estimate(call)));
+    const firstUnfitting = this.#requeued.findIndex(
+      (call) => !call.settled && !accepts(call, this.costs.estimate(call)),
+    );
     const requeued = this.#requeued.splice(0, firstUnfitting < 0 ? Infinity : firstUnfitting);
     this.#moveFreshToFairQueue();
     const taken = firstUnfitting < 0 ? requeued.concat(this.#fairQueue.takeWhile(accepts)) : requeued;

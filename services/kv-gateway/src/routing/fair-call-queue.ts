@@ -52,7 +52,14 @@ export class FairCallQueue<C extends RoutedCall> {
     // Calls without a key, such as compactions, are grouped by their kind.
     const prefix = call.key.length === 0 ? call.kind : prefixHash(call.key, 1);
     const entry: QueueEntry<C> = { arrival: this.#arrivals++, connectionQueue, waiting: undefined };
-    const path = [client, connectionQueue.group, connectionQueue.service, connection, prefix, prefixHash(call.key, 2)];
+    const path = [
+      client,
+      connectionQueue.group,
+      connectionQueue.service,
+      connection,
+      prefix,
+      prefixHash(call.key, 2),
+    ];
     entry.waiting = { call, ticket: this.#queue.push(path, entry, cost) };
     connectionQueue.entries.push(entry);
     if (isBarrier(call)) connectionQueue.barriers.push(entry);
@@ -94,7 +101,9 @@ export class FairCallQueue<C extends RoutedCall> {
   #next(): QueueEntry<C> | undefined {
     const entry = this.#queue.next?.item;
     const barrier = entry?.connectionQueue.barriers.peek();
-    return barrier !== undefined && barrier.arrival <= entry!.arrival ? barrier.connectionQueue.entries.peek() : entry;
+    return barrier !== undefined && barrier.arrival <= entry!.arrival
+      ? barrier.connectionQueue.entries.peek()
+      : entry;
   }
 
   #getOrCreateConnection(name: string, service: string, cost: number): ConnectionQueue<C> {

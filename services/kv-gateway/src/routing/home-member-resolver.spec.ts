@@ -3,7 +3,12 @@ import { etcdserverpb } from "@quorate/protocol";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { memberId } from "../../testing/routing-harness";
 import { testGateway } from "../../testing/test-gateway";
-import { DEFAULT_CLIENT_URL, parseHomeMemberId, HomeMemberResolver, type HomeMemberResolverOptions } from "./home-member-resolver";
+import {
+  DEFAULT_CLIENT_URL,
+  parseHomeMemberId,
+  HomeMemberResolver,
+  type HomeMemberResolverOptions,
+} from "./home-member-resolver";
 
 const OWN_URL = "http://127.0.0.1:2373";
 

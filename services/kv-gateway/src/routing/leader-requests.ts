@@ -1,7 +1,12 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
 import type { RequestResult, Transport } from "@quorate/transport";
 import { encodeMembershipChangeRequest, type MembershipChangeRequest, type Subjects } from "@quorate/wire";
-import { definiteFailure, unknownOutcome, type FailureCode, type RequestFailure } from "../call/request-failure";
+import {
+  definiteFailure,
+  unknownOutcome,
+  type FailureCode,
+  type RequestFailure,
+} from "../call/request-failure";
 import { LeaderTarget } from "./read-targets";
 import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
@@ -71,7 +76,11 @@ export class LeaderRequests {
    *
    * @param done Called exactly once.
    */
-  send(change: MembershipChangeRequest, limits: RequestLimits, done: (outcome: RequestOutcome) => void): void {
+  send(
+    change: MembershipChangeRequest,
+    limits: RequestLimits,
+    done: (outcome: RequestOutcome) => void,
+  ): void {
     const refusalCode = this.#closed ? "stopped" : "too-many-requests";
     if (this.#closed || this.#pending.size >= REQUESTS_MAX)
       return done({ kind: "failed", failure: definiteFailure(refusalCode) });
@@ -102,10 +111,16 @@ export class LeaderRequests {
     if (request.requiredLeader !== undefined && leader !== request.requiredLeader)
       return this.#fail(request, definiteFailure("not-leader"));
     if (remainingMs <= 0) {
-      return this.#fail(request, definiteFailure(request.lastRefusal ?? timeoutCause.classify(request.startedAt)));
+      return this.#fail(
+        request,
+        definiteFailure(request.lastRefusal ?? timeoutCause.classify(request.startedAt)),
+      );
     }
     if (leader === undefined) return this.#retryLater(request, remainingMs);
-    const timeoutMs = Math.max(1, request.repeatable ? Math.min(remainingMs, ATTEMPT_TIMEOUT_MS) : remainingMs);
+    const timeoutMs = Math.max(
+      1,
+      request.repeatable ? Math.min(remainingMs, ATTEMPT_TIMEOUT_MS) : remainingMs,
+    );
     transport.request(subjects.node(leader, "membership"), request.payload, { timeoutMs }, (result) => {
       if (this.#pending.has(request)) this.#onResult(request, leader, result);
     });
@@ -139,7 +154,8 @@ export class LeaderRequests {
       return this.#retryLater(request);
     }
     const [result] = response.results;
-    if (!result!.ok) return this.#fail(request, definiteFailure(result!.failure.code, result!.failure.detail));
+    if (!result!.ok)
+      return this.#fail(request, definiteFailure(result!.failure.code, result!.failure.detail));
     this.#pending.delete(request);
     request.done({ kind: "ok", bytes: result!.bytes, responder: leader });
   }

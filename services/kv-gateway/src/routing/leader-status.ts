@@ -33,7 +33,12 @@ export class LeaderStatus {
   }
 
   /** Queries all members, and passes on the status of the first one that leads, or else the one with the highest term. */
-  #queryAll(members: readonly MemberId[], knownStatus: NodeStatus, deadline: number, done: StatusCallback): void {
+  #queryAll(
+    members: readonly MemberId[],
+    knownStatus: NodeStatus,
+    deadline: number,
+    done: StatusCallback,
+  ): void {
     // Half of the time, so that the caller still gets the known status if a member hangs.
     const timeoutMs = Math.min(Math.floor((deadline - this.clock.now()) / 2), NODE_TIMEOUT_MS);
     if (members.length === 0 || timeoutMs <= 0) return done(knownStatus);

@@ -84,7 +84,10 @@ export class LeaderView {
     }
     if (newest === undefined || newest.term < highestTerm) return undefined;
     const leadersReport = this.#reports.get(newest.member);
-    const steppedDown = leadersReport !== undefined && leadersReport.term >= newest.term && leadersReport.leader !== newest.member;
+    const steppedDown =
+      leadersReport !== undefined &&
+      leadersReport.term >= newest.term &&
+      leadersReport.leader !== newest.member;
     return steppedDown ? undefined : newest;
   }
 }

@@ -76,7 +76,9 @@ export class MemberDirectory {
     const candidates = this.knownMembers;
     const target = candidates[this.#roundRobin % Math.max(1, candidates.length)] ?? this.homeMember;
     this.#roundRobin += 1;
-    this.#timer = setAlignedTimer(this.clock, hasList ? REFRESH_MS : INITIAL_REFRESH_MS, () => this.#refresh());
+    this.#timer = setAlignedTimer(this.clock, hasList ? REFRESH_MS : INITIAL_REFRESH_MS, () =>
+      this.#refresh(),
+    );
     if (target === undefined) return;
     this.queries.status(target, NODE_TIMEOUT_MS, (status) => {
       if (this.#closed || status === undefined || status.members.length === 0) return;
@@ -91,8 +93,6 @@ export class MemberDirectory {
   #noticeSenders(): readonly MemberId[] {
     const senders = [...this.tracker.members];
     const { homeMember } = this;
-    return homeMember === undefined || senders.includes(homeMember)
-      ? senders
-      : [homeMember, ...senders];
+    return homeMember === undefined || senders.includes(homeMember) ? senders : [homeMember, ...senders];
   }
 }

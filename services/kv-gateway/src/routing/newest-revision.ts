@@ -34,7 +34,8 @@ export class NewestRevision implements SeenRevision {
 
   /** Records a revision that a client is about to get, or with `isHidden` one that only the gateway sees. */
   record(revision: number, isHidden = false): void {
-    if (!isHidden && revision > this.#clientVisibleRevision) this.#clientVisibleRevision = revision as Revision;
+    if (!isHidden && revision > this.#clientVisibleRevision)
+      this.#clientVisibleRevision = revision as Revision;
     if (revision > this.#revision) this.#revision = revision as Revision;
   }
 

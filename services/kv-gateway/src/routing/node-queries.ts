@@ -53,7 +53,11 @@ export class NodeQueries {
     this.#query(member, { kind: "metrics" }, decodeStatusWithMetrics, timeoutMs, done);
   }
 
-  statusReports(member: MemberId, timeoutMs: number, done: (status: StatusWithReports | undefined) => void): void {
+  statusReports(
+    member: MemberId,
+    timeoutMs: number,
+    done: (status: StatusWithReports | undefined) => void,
+  ): void {
     this.#query(member, { kind: "notes" }, decodeStatusWithMetrics, timeoutMs, done);
   }
 
@@ -72,7 +76,12 @@ export class NodeQueries {
     );
   }
 
-  sendStatusReport(member: MemberId, report: StatusReport, timeoutMs: number, done: (isStored: boolean) => void): void {
+  sendStatusReport(
+    member: MemberId,
+    report: StatusReport,
+    timeoutMs: number,
+    done: (isStored: boolean) => void,
+  ): void {
     this.#query(member, { kind: "leave-note", note: report }, decodeNodeStatus, timeoutMs, (status) =>
       done(status !== undefined),
     );
@@ -97,7 +106,12 @@ export class NodeQueries {
   }
 
   /** Waits until the node has applied `revision`, which another node has applied. It needs a quorum only if it hasn't yet. */
-  waitForRevision(member: MemberId, revision: number, timeoutMs: number, done: (hasReached: boolean) => void): void {
+  waitForRevision(
+    member: MemberId,
+    revision: number,
+    timeoutMs: number,
+    done: (hasReached: boolean) => void,
+  ): void {
     this.#sendEmptyRead(member, { serializable: true, minRevision: revision }, timeoutMs, done);
   }
 

@@ -43,7 +43,9 @@ function start(options: Partial<ProposerOptions> = {}): {
   return { bench, proposer, nodes, leader, other };
 }
 
-function pick(bench: RoutingHarness): Pick<RoutingHarness, "transport" | "subjects" | "tracker" | "timeoutCause"> {
+function pick(
+  bench: RoutingHarness,
+): Pick<RoutingHarness, "transport" | "subjects" | "tracker" | "timeoutCause"> {
   const { transport, subjects, tracker, timeoutCause } = bench;
   return { transport, subjects, tracker, timeoutCause };
 }

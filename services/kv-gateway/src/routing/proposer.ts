@@ -181,7 +181,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       const taken = this.queue.takeBatch(undefined, this.#batchCostMax);
       if (taken.length === 0) return;
       // Calls that were sent before come first in a batch.
-      if (taken[0]!.sendSequence > 0) for (const batch of this.inFlight) markUnsafeToResend(taken, batch.calls);
+      if (taken[0]!.sendSequence > 0)
+        for (const batch of this.inFlight) markUnsafeToResend(taken, batch.calls);
       const epoch = this.#stamps.epochOfTerm(leader.term);
       const calls = taken.filter((call) => this.#checkBeforeSend(call, epoch));
       if (calls.length > 0) this.#send(calls, leader, now);
@@ -191,7 +192,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   #checkBeforeSend(call: WriteCall, epoch: string): boolean {
     let refusal: RequestFailure | undefined;
     if (call.stamp !== undefined && call.stamp.epoch !== epoch) refusal = staleWrite(epoch);
-    else refusal = call.laterWriteMayHaveApplied ? definiteFailure("leader-changed") : call.checkBeforeSend?.();
+    else
+      refusal = call.laterWriteMayHaveApplied ? definiteFailure("leader-changed") : call.checkBeforeSend?.();
     call.checkBeforeSend = undefined;
     call.sendSequence ||= ++this.#lastSendSequence;
     if (refusal !== undefined) call.fail(refusal);
@@ -341,7 +343,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     }
     const deposedBatches = this.#inFlightBefore(leader.term);
     if (deposedBatches.length > 0) this.#deposedTimer.fireBy(clock.now() + this.options.deposedGraceMs);
-    for (const member of new Set(deposedBatches.map((batch) => batch.leader.member))) this.#giveUpIfGone(member);
+    for (const member of new Set(deposedBatches.map((batch) => batch.leader.member)))
+      this.#giveUpIfGone(member);
     this.scheduleSend();
   }
 

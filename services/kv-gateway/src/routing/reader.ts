@@ -34,7 +34,15 @@ function encodeRead(
   const inParts = reads.length === 1 && reads[0]!.inParts;
   let minRevision = 0;
   if (serializable) for (const read of reads) minRevision = Math.max(minRevision, read.minRevision);
-  return encodeReadRequest({ reads, serializable, minRevision, answerAs: headerMemberId, takesLarge, length, inParts });
+  return encodeReadRequest({
+    reads,
+    serializable,
+    minRevision,
+    answerAs: headerMemberId,
+    takesLarge,
+    length,
+    inParts,
+  });
 }
 
 /** Reads the state after a ReadIndex round. */
@@ -169,7 +177,8 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     const { subjects, clock, targets } = this.dependencies;
     const { operation } = this.options.requestType;
     const remainingMs = batch.deadline - clock.now();
-    if (remainingMs <= 0) for (const call of batch.calls) if (!call.settled) call.fail(definiteFailure("timeout"));
+    if (remainingMs <= 0)
+      for (const call of batch.calls) if (!call.settled) call.fail(definiteFailure("timeout"));
     if (batch.calls.every((call) => call.settled)) return this.#finish(batch);
     batch.attempts += 1;
     const attempt = batch.attempts;
@@ -185,7 +194,8 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     if (!this.inFlight.has(batch)) return; // another attempt has finished it, or the reader was closed
     const { attemptMsMax } = this.options;
     const { targets } = this.dependencies;
-    const response = result.kind === "answer" ? decodeBatchResults(result.payload, batch.calls.length) : undefined;
+    const response =
+      result.kind === "answer" ? decodeBatchResults(result.payload, batch.calls.length) : undefined;
     if (response?.kind === "results") {
       this.#adaptBatchSize(response.results);
       this.recordCosts(batch, response.results);
@@ -268,7 +278,8 @@ export class AdaptiveBatchSize {
    */
   record(calls: number, completeCalls: number, bytes: number): void {
     if (completeCalls < calls) this.#callsMax = Math.max(1, completeCalls);
-    else if (bytes > RESPONSE_BYTES_LIMIT) this.#callsMax = Math.max(1, Math.floor((calls * RESPONSE_BYTES_LIMIT) / bytes));
+    else if (bytes > RESPONSE_BYTES_LIMIT)
+      this.#callsMax = Math.max(1, Math.floor((calls * RESPONSE_BYTES_LIMIT) / bytes));
     else if (bytes < RESPONSE_BYTES_LIMIT / 2) this.#callsMax = Math.min(this.limit, this.#callsMax * 2);
   }
 }

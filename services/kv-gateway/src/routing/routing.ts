@@ -137,10 +137,14 @@ export class Routing {
       requestType: longRead(serializable, "steps"),
     }));
     this.leaseReader = this.#newLeaderReader(LEASE_QUERY);
-    this.leaseKeys = this.#newLeaderReader(LEASE_QUERY, Math.max(STEPPED_READ_OPTIONS.attemptMs, electionTimeoutMs), {
-      batchesInFlightMax: STEPPED_READ_OPTIONS.batchesInFlightMax,
-      queue: { ...this.#unthrottledQueueOptions, batchCallsMax: LISTED_LEASES_MAX },
-    });
+    this.leaseKeys = this.#newLeaderReader(
+      LEASE_QUERY,
+      Math.max(STEPPED_READ_OPTIONS.attemptMs, electionTimeoutMs),
+      {
+        batchesInFlightMax: STEPPED_READ_OPTIONS.batchesInFlightMax,
+        queue: { ...this.#unthrottledQueueOptions, batchCallsMax: LISTED_LEASES_MAX },
+      },
+    );
     this.leaderState = this.#newLeaderReader(SERIALIZABLE_READ);
     this.jobPolls = this.#newLeaderReader(SERIALIZABLE_READ, electionTimeoutMs, {
       batchesInFlightMax: options.readBatchesInFlight,
@@ -161,7 +165,8 @@ export class Routing {
       const { leader } = tracker;
       if (leader === undefined || leader.term === formerLeader?.term) return;
       // The others have just refused reads, so the readers would prefer the former leader, which may hang.
-      if (formerLeader !== undefined && formerLeader.member !== leader.member) this.#unresponsiveMembers.add(formerLeader.member);
+      if (formerLeader !== undefined && formerLeader.member !== leader.member)
+        this.#unresponsiveMembers.add(formerLeader.member);
       formerLeader = leader;
       for (const reader of leaderDependentReaders) reader.leaderChanged();
     });

@@ -28,7 +28,11 @@ export class TimeoutCause {
    */
   classify(startedAt: Instant): FailureCode {
     const electedAt = this.tracker.lastKnownLeader?.since;
-    if (electedAt !== undefined && startedAt < electedAt && startedAt > electedAt - 2 * this.electionTimeoutMs) {
+    if (
+      electedAt !== undefined &&
+      startedAt < electedAt &&
+      startedAt > electedAt - 2 * this.electionTimeoutMs
+    ) {
       return "timeout-leader-failed";
     }
     return this.#connectedSince > startedAt ? "timeout-connection-lost" : "timeout";

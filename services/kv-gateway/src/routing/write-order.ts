@@ -15,7 +15,11 @@ interface LastWrites {
 export function markUnsafeToResend(calls: readonly WriteCall[], sent: readonly WriteCall[]): void {
   const connections = new Map<string | undefined, LastWrites>();
   for (const call of sent.filter(needsOrdering)) {
-    const last = connections.get(call.address) ?? { anyWrite: 0, multiKeyWrite: 0, byKey: new Map<string, number>() };
+    const last = connections.get(call.address) ?? {
+      anyWrite: 0,
+      multiKeyWrite: 0,
+      byKey: new Map<string, number>(),
+    };
     connections.set(call.address, last);
     const keys = singleKeysOf(call);
     last.anyWrite = Math.max(last.anyWrite, call.sendSequence);
@@ -26,7 +30,8 @@ export function markUnsafeToResend(calls: readonly WriteCall[], sent: readonly W
     const last = connections.get(call.address);
     if (last === undefined || last.anyWrite < call.sendSequence) continue;
     const isLater = (key: string): boolean => (last.byKey.get(key) ?? 0) > call.sendSequence;
-    call.laterWriteMayHaveApplied ||= last.multiKeyWrite > call.sendSequence || (singleKeysOf(call)?.some(isLater) ?? true);
+    call.laterWriteMayHaveApplied ||=
+      last.multiKeyWrite > call.sendSequence || (singleKeysOf(call)?.some(isLater) ?? true);
   }
 }
 

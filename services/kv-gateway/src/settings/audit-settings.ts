@@ -64,7 +64,10 @@ export function checkAuditSettings({
   readonly auditLogSubject: "on" | "off";
   readonly auditLogWhenBehind: "lose" | "refuse";
 }): string[] {
-  const validNames = new Set([...KINDS, ...Object.keys(DESCRIBED_OPERATIONS).map((name) => name.split("/")[1])]);
+  const validNames = new Set([
+    ...KINDS,
+    ...Object.keys(DESCRIBED_OPERATIONS).map((name) => name.split("/")[1]),
+  ]);
   const problems = auditLogRequests
     .filter((name) => !validNames.has(name))
     .map((name) => `--audit-log-requests: ${name} is neither a kind of requests nor an operation`);

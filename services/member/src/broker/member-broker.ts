@@ -85,7 +85,9 @@ export async function startMemberBroker(
   const routes = await createRoutes(await withChosenPeerPorts(options), dependencies);
   const cluster = parseClusterName(options.cluster);
   const applications =
-    options.natsClients === undefined ? undefined : new ApplicationSecretsWatcher(options.natsClients, logger);
+    options.natsClients === undefined
+      ? undefined
+      : new ApplicationSecretsWatcher(options.natsClients, logger);
   const inboxes = new ApplicationInboxes(cluster, applications?.logins ?? []);
   const natsProxy = createNatsProxy(options, inboxes, dependencies);
   if (applications !== undefined && natsProxy === undefined)
@@ -209,7 +211,13 @@ function createNatsProxy(
   const { natsProxyUrl: url, listenNatsUrl: brokerUrl } = options;
   if (url === undefined) return undefined;
   const needsSecret = options.natsAdmits === "with-secret";
-  const proxyOptions = { url, brokerUrl, needsSecret, inboxes, sharesInboxes: options.natsInboxes === "shared" };
+  const proxyOptions = {
+    url,
+    brokerUrl,
+    needsSecret,
+    inboxes,
+    sharesInboxes: options.natsInboxes === "shared",
+  };
   if (!isEncryptedUrl(url)) return new NatsProxy({ ...proxyOptions, tls: undefined }, { logger });
   const tls = toTlsOptions({
     ...options,
@@ -253,5 +261,9 @@ async function createRoutes(
   logger.info("this process connects the members' brokers, which costs more processor time", { reason });
   const directory = join(settings.dataDir, "broker");
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  return relayedRoutes(options, { advertised, others, laterPeerUrls: avoided, directory }, { logger, revoked });
+  return relayedRoutes(
+    options,
+    { advertised, others, laterPeerUrls: avoided, directory },
+    { logger, revoked },
+  );
 }

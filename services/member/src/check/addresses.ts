@@ -34,7 +34,8 @@ export async function checkAddresses(
 }
 
 function addressInUseFinding(flag: string, url: string, ownCommand: string | undefined): Finding {
-  const listener = socketPathOf(url) === undefined ? findListeningProcess(parseListenUrl(url).port) : undefined;
+  const listener =
+    socketPathOf(url) === undefined ? findListeningProcess(parseListenUrl(url).port) : undefined;
   const owner = listener === undefined ? "another process" : `process ${listener.pid} (${listener.command})`;
   if (listener !== undefined && ownCommand !== undefined && listener.command.includes(ownCommand))
     return warning(flag, {

@@ -64,7 +64,11 @@ export async function checkBrokerLogin({
 async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Promise<Finding> {
   const subject = `broker ${hideCredentials(url)}`;
   try {
-    const { version, cluster, payloadBytesMax, isLameDuck, others } = await fetchBrokerInfo(url, RESPONSE_TIMEOUT_MS, tls);
+    const { version, cluster, payloadBytesMax, isLameDuck, others } = await fetchBrokerInfo(
+      url,
+      RESPONSE_TIMEOUT_MS,
+      tls,
+    );
     if (payloadBytesMax < PAYLOAD_BYTES_MIN)
       return failure(subject, {
         text: `it accepts messages of up to ${payloadBytesMax} bytes, and ${PAYLOAD_BYTES_MIN} are needed`,

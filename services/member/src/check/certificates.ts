@@ -46,7 +46,11 @@ export async function checkCertificate(planned: PlannedCertificate, nowMs: numbe
 }
 
 /** @returns `undefined` if the certificate is valid for longer. */
-export function validityFinding(flag: string, certificate: X509Certificate, nowMs: number): Finding | undefined {
+export function validityFinding(
+  flag: string,
+  certificate: X509Certificate,
+  nowMs: number,
+): Finding | undefined {
   const name = certificate.subject.replaceAll("\n", ", ") || `certificate ${certificate.serialNumber}`;
   const from = new Date(certificate.validFrom).getTime();
   const days = (new Date(certificate.validTo).getTime() - nowMs) / DAY_MS;
@@ -55,7 +59,8 @@ export function validityFinding(flag: string, certificate: X509Certificate, nowM
       text: `${name} is not valid before ${new Date(from).toISOString()}`,
       remedy: "Check the clock of this machine, or wait.",
     });
-  if (days < 0) return failure(flag, { text: `${name} has expired on ${certificate.validTo}`, remedy: "Renew it." });
+  if (days < 0)
+    return failure(flag, { text: `${name} has expired on ${certificate.validTo}`, remedy: "Renew it." });
   if (days < CERTIFICATE_DAYS_MIN)
     return warning(flag, {
       text: `${name} expires in ${Math.floor(days)} days`,

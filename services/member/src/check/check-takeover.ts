@@ -24,7 +24,8 @@ const SAMPLES = 16;
 const SAMPLE_ROWS = 64;
 /** What bbolt needs for a row besides its value. */
 const ROW_OVERHEAD_BYTES = 40;
-const PREPARE_REMEDY = "Run `quorate takeover prepare` on every member, shortly before the switch or with --follow.";
+const PREPARE_REMEDY =
+  "Run `quorate takeover prepare` on every member, shortly before the switch or with --follow.";
 
 interface ConversionCost {
   readonly bytes: number;
@@ -72,7 +73,11 @@ function etcdDataFindings(
 ): Finding[] {
   const verdict = checkPreparedData(directory, etcd);
   const copied = verdict.kind === "usable" ? verdict.record.progress.revision : 0;
-  const { revision, all, rest: remaining } = etcd.withStore((store) => {
+  const {
+    revision,
+    all,
+    rest: remaining,
+  } = etcd.withStore((store) => {
     const total = estimateCost(store);
     const remainingFraction = copied >= store.revision ? 0 : 1 - store.history.fractionBefore(copied + 1);
     return {
@@ -84,7 +89,8 @@ function etcdDataFindings(
   const { length } = etcd.members.all;
   const summary = `${length} member${length === 1 ? "" : "s"}, revision ${revision}, ${formatMebibytes(all.bytes)}`;
   const unprepared = `about ${Math.round(SWITCH_SECONDS + all.seconds)} s without a preparation`;
-  const now = copied > 0 ? `, ${Math.round(SWITCH_SECONDS + remaining.seconds)} s with what is prepared now` : "";
+  const now =
+    copied > 0 ? `, ${Math.round(SWITCH_SECONDS + remaining.seconds)} s with what is prepared now` : "";
   return [
     ok("data of etcd", `${String(etcd)}, ${isRunning ? "running" : "stopped"}: ${summary}`),
     ...takeoverRefusals(etcd).map((why) => {

@@ -11,7 +11,9 @@ export async function checkClusterShape(
   const { voters, brokers, startsBroker } = plan;
   if (voters === undefined) return [];
   const members = voterCountAdvice(voters, plan.witness !== undefined);
-  const independent = startsBroker ? voters : await countIndependentBrokers(brokers, RESPONSE_TIMEOUT_MS, plan.brokerLogin);
+  const independent = startsBroker
+    ? voters
+    : await countIndependentBrokers(brokers, RESPONSE_TIMEOUT_MS, plan.brokerLogin);
   const single = independent === undefined ? undefined : brokerCountAdvice(voters, independent);
   return [
     members === undefined

@@ -15,7 +15,11 @@ import {
   warning,
   type Finding,
 } from "@quorate/options";
-import { describeDirectoryProblem, classifyDataDirectory, type MemberDirectoryOptions } from "../takeover/classify-data-directory";
+import {
+  describeDirectoryProblem,
+  classifyDataDirectory,
+  type MemberDirectoryOptions,
+} from "../takeover/classify-data-directory";
 import type { PlannedData } from "./check-plan";
 
 const SUBJECT = "data directory";
@@ -76,7 +80,9 @@ function directoryChangeFindings(options: MemberDirectoryOptions): Finding[] | u
   try {
     const verdict = classifyDataDirectory(options);
     if (verdict.kind === "refused")
-      return [failure(SUBJECT, { text: describeDirectoryProblem(options.directory, verdict.problem), remedy })];
+      return [
+        failure(SUBJECT, { text: describeDirectoryProblem(options.directory, verdict.problem), remedy }),
+      ];
     if (verdict.kind !== "outdated") return undefined;
     const text = `in ${options.directory}, ${DIRECTORY_CHANGE_TEXTS[verdict.change]}, so the next start leaves the former data behind`;
     return [warning(SUBJECT, { text, remedy: "If that is not meant, put the former member/ back." })];

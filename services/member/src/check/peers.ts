@@ -33,7 +33,8 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
   const serverInfoReader = new ServerInfoReader(options, urls);
   const results = await Promise.all(urls.map((url) => serverInfoReader.read(url, RESPONSE_TIMEOUT_MS)));
   const problems = results.map((result) => ("server" in result ? undefined : result));
-  const isUnreachable = (problem: NodeJS.ErrnoException | undefined): boolean => UNREACHABLE_CODES.has(problem?.code ?? "");
+  const isUnreachable = (problem: NodeJS.ErrnoException | undefined): boolean =>
+    UNREACHABLE_CODES.has(problem?.code ?? "");
   if (urls.length > 0 && problems.every(isUnreachable))
     return [
       ok(

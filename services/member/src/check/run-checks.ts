@@ -38,7 +38,9 @@ export async function runChecks(plan: CheckPlan, syncMs: number): Promise<Findin
 }
 
 export async function checkCertificates({ certificates }: CheckPlan): Promise<Finding[]> {
-  return (await Promise.all(certificates.map((certificate) => checkCertificate(certificate, Date.now())))).flat();
+  return (
+    await Promise.all(certificates.map((certificate) => checkCertificate(certificate, Date.now())))
+  ).flat();
 }
 
 /** Several checks read the same files, and so report the same findings. */

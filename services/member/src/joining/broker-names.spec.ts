@@ -1,5 +1,11 @@
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
-import { parseBrokerName, parseSideReport, encodeSideReport, formatServerName, parseServerName } from "./broker-names";
+import {
+  parseBrokerName,
+  parseSideReport,
+  encodeSideReport,
+  formatServerName,
+  parseServerName,
+} from "./broker-names";
 
 it("a broker's name tells other clusters how its own began", () => {
   const fork = { term: 2, index: 10, revision: 6 };

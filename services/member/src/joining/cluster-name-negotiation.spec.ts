@@ -72,7 +72,9 @@ describe("the name of a recovered member's broker", () => {
       formatServerName({ member: "", ...title }),
     ),
   )("begins with the member's name, before %p", (tag) => {
-    expect(parseServerName(`${encodeURIComponent(`ü.etcd-0.svc${tag}`)}-private`).member).toBe("ü.etcd-0.svc");
+    expect(parseServerName(`${encodeURIComponent(`ü.etcd-0.svc${tag}`)}-private`).member).toBe(
+      "ü.etcd-0.svc",
+    );
   });
 
   it("is understood without the details of the ancestors", () => {

@@ -38,7 +38,10 @@ export class ClusterNameNegotiation implements Disposable {
 
   constructor(
     private readonly options: ClusterNameNegotiationOptions,
-    private readonly dependencies: { readonly serverInfos: Pick<ServerInfoReader, "read">; readonly clock: Clock },
+    private readonly dependencies: {
+      readonly serverInfos: Pick<ServerInfoReader, "read">;
+      readonly clock: Clock;
+    },
   ) {
     for (const url of options.peerUrls) void this.#pollPeer(url);
   }
@@ -56,8 +59,11 @@ export class ClusterNameNegotiation implements Disposable {
     const [first] = otherNames;
     if (first !== undefined && !gaveUpPreferredName && comesFirst(first.cluster, own))
       throw new OtherClusterNameError(first.cluster);
-    const lasting = otherNames.find(({ since }) => this.dependencies.clock.now() - since >= NAME_FINAL_AFTER_MS);
-    if (lasting !== undefined) throw new OtherClusterNameError(lasting.cluster, !comesFirst(lasting.cluster, own));
+    const lasting = otherNames.find(
+      ({ since }) => this.dependencies.clock.now() - since >= NAME_FINAL_AFTER_MS,
+    );
+    if (lasting !== undefined)
+      throw new OtherClusterNameError(lasting.cluster, !comesFirst(lasting.cluster, own));
   }
 
   async #pollPeer(url: string): Promise<void> {

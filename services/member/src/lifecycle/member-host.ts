@@ -136,7 +136,8 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
   override readDirectory(): DiskState {
     const { nodeDir, dataDir } = this.settings;
     const isSettled =
-      this.#isSettled && (this.broker === undefined || this.#credentialsFileId === this.#readCredentialsFileId());
+      this.#isSettled &&
+      (this.broker === undefined || this.#credentialsFileId === this.#readCredentialsFileId());
     let unfinished: UnfinishedWork | undefined;
     if (hasRestoreIntent(this.#root)) unfinished = "recovery-by-restore";
     else if (!isSettled) unfinished = this.#firstWork();
@@ -150,7 +151,10 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
   }
 
   override generateRandomValues(): RandomIds {
-    return { ...super.generateRandomValues(), clusterId: { renamed: randomClusterId(false), separated: randomClusterId(true) } };
+    return {
+      ...super.generateRandomValues(),
+      clusterId: { renamed: randomClusterId(false), separated: randomClusterId(true) },
+    };
   }
 
   override async query(question: HostQuery): Promise<Partial<QueryResponses>> {
@@ -193,7 +197,11 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
   ): Promise<Pick<QueryResponses, "serverInfos" | "callers" | "sideReports">> {
     const urls = this.broker === undefined ? [] : [...peerUrls, ...this.#flags.seedPeerUrls];
     return {
-      serverInfos: await this.#serverInfoProber.probeUnlessConnected(urls, connected, this.network?.brokerCluster),
+      serverInfos: await this.#serverInfoProber.probeUnlessConnected(
+        urls,
+        connected,
+        this.network?.brokerCluster,
+      ),
       callers: this.callers(),
       sideReports: this.#sideReports(),
     };
@@ -223,7 +231,8 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
       this.#ownData = undefined;
       return await this.finishInPlaceRecovery(this.#detectedNodeDir);
     }
-    if (work !== "settling") this.probes.open("the member is restoring data", this.memberOptions.listenMetricsUrls);
+    if (work !== "settling")
+      this.probes.open("the member is restoring data", this.memberOptions.listenMetricsUrls);
     // The broker keeps running, because the other initial members may not have learned of the agreement yet.
     if (work === "initial-backup") {
       const { dataDir, nodeDir } = this.settings;
@@ -244,7 +253,10 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
       const etcdId =
         settings.dataDir === this.#root ? undefined : (this.#etcd ?? readMember(settings.dataDir))?.clusterId;
       const isTakingOver = etcdId !== undefined && network.brokerCluster === network.cluster;
-      const serverNameFields = { ancestors: network.ancestors, etcdClusterId: isTakingOver ? etcdId : undefined };
+      const serverNameFields = {
+        ancestors: network.ancestors,
+        etcdClusterId: isTakingOver ? etcdId : undefined,
+      };
       const options = { ...this.memberOptions, brokerCluster: network.brokerCluster };
       const peers = network.peers.filter(isUsableUrl);
       const avoided = network.blockedUrls;
@@ -389,7 +401,8 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     await this.probes.close();
     await checkOwnAddresses(this.memberOptions);
     const directory = this.#hasOwnData() ? undefined : etcdDirectory(options);
-    this.#etcd = directory === undefined ? undefined : readEtcdDirectory({ directory, walDir: options.walDir });
+    this.#etcd =
+      directory === undefined ? undefined : readEtcdDirectory({ directory, walDir: options.walDir });
     if (directory !== undefined) tryMarkTakeover(directory, { logger });
     this.#isSettled = true;
   }
@@ -398,7 +411,8 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     const copy = this.#ownData;
     const record = this.record();
     const { identity } = record;
-    if (typeof copy !== "object" || this.broker === undefined || this.#retiredDataTransport !== undefined) return;
+    if (typeof copy !== "object" || this.broker === undefined || this.#retiredDataTransport !== undefined)
+      return;
     if (identity === undefined || retirementIn(record, identity.clusterId) === undefined) return;
     const transport = await this.#connectAs("node");
     this.#retiredDataTransport = transport;
@@ -446,7 +460,13 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     const probe = this.#subjects.bootstrap(0n);
     const needs = { publish: [probe], subscribe: [], probes: [probe] };
     return connectWithRetry(
-      { ...access, inboxPrefix, acceptsReply, name: `quorate member ${this.memberOptions.name} start`, needs },
+      {
+        ...access,
+        inboxPrefix,
+        acceptsReply,
+        name: `quorate member ${this.memberOptions.name} start`,
+        needs,
+      },
       { waitMs: this.memberOptions.brokerWaitMs, logger: this.dependencies.logger },
       { clock: systemClock },
     );

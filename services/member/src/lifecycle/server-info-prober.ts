@@ -27,8 +27,11 @@ const PEER_URL_HINT = "Give a member's peer URL, which usually has port 2380";
 export class ServerInfoProber {
   #last: { readonly urls: string; results: ProbeResults; refreshAt: number } | undefined;
   /** The server info of connected members, each with the IP addresses that its URL had at that time. */
-  #reusable: readonly { readonly serverInfo: PeerServerInfo; readonly addresses: string; readonly until: number }[] =
-    [];
+  #reusable: readonly {
+    readonly serverInfo: PeerServerInfo;
+    readonly addresses: string;
+    readonly until: number;
+  }[] = [];
 
   /** @param ownId Returns the id of this process's broker, while it runs. */
   constructor(
@@ -47,7 +50,11 @@ export class ServerInfoProber {
     if (urls.length === 0) return [];
     const reader = new ServerInfoReader(this.options, urls, { isShortLived: true });
     const probes = urls.map((url) =>
-      probePeer(url, { purpose, graceMs: waitsFor.includes(url) ? GRACE_MS : 0, ownId: this.ownId() }, reader),
+      probePeer(
+        url,
+        { purpose, graceMs: waitsFor.includes(url) ? GRACE_MS : 0, ownId: this.ownId() },
+        reader,
+      ),
     );
     const all = Promise.all(probes);
     if (purpose !== "join") return await all;
@@ -141,7 +148,8 @@ async function probePeer(
   }: { readonly purpose: ProbePurpose; readonly graceMs: number; readonly ownId: string | undefined },
   reader: ServerInfoReader,
 ): Promise<ProbeResults[number]> {
-  const readInfo = (): ReturnType<ServerInfoReader["read"]> => reader.read(url, PROBE_TIMEOUT_MS[purpose], graceMs);
+  const readInfo = (): ReturnType<ServerInfoReader["read"]> =>
+    reader.read(url, PROBE_TIMEOUT_MS[purpose], graceMs);
   const first = await readInfo();
   // A connection that closes without a byte means a refused certificate, or a member that has just exited. A second try tells them apart.
   // The third cause, a broker that doesn't listen yet, is ruled out at the other end: see `PeerRelay.accept`.
@@ -150,7 +158,8 @@ async function probePeer(
   const permanentFailure = (problem: string): ServerInfoFailure => ({ url, problem, isPermanent: true });
   if ("server" in serverInfo) {
     const { member, ancestors } = parseServerName(serverInfo.server);
-    if (serverInfo.isForClients) return permanentFailure(`this is a broker's address for applications. ${PEER_URL_HINT}`);
+    if (serverInfo.isForClients)
+      return permanentFailure(`this is a broker's address for applications. ${PEER_URL_HINT}`);
     const name = parseBrokerName(serverInfo.cluster);
     return name
       ? { url, ...name, name: member, ancestors, ...(serverInfo.id === ownId && { isSelf: true }) }
@@ -161,11 +170,14 @@ async function probePeer(
     return permanentFailure(`it speaks HTTP, as a client URL or an etcd does. ${PEER_URL_HINT}`);
   if (code === "no-broker") return permanentFailure(`it is no member of Quorate. ${PEER_URL_HINT}`);
   if (code === "server-refused")
-    return permanentFailure(`its certificate is refused (${reason}). Check --peer-trusted-ca-file. ${PEER_URL_HINT}`);
+    return permanentFailure(
+      `its certificate is refused (${reason}). Check --peer-trusted-ca-file. ${PEER_URL_HINT}`,
+    );
   if (/^ERR_SSL_.*ALERT/.test(code) || (purpose === "join" && code === "turned-away"))
     return permanentFailure(
       `it refuses this member's certificate (${reason}). --peer-cert-file needs one from the CA of the members, for this machine's address`,
     );
-  if (code.startsWith("ERR_SSL_")) return permanentFailure(`it doesn't speak TLS (${reason}). ${PEER_URL_HINT}`);
+  if (code.startsWith("ERR_SSL_"))
+    return permanentFailure(`it doesn't speak TLS (${reason}). ${PEER_URL_HINT}`);
   return { url, problem: reason, isPermanent: false };
 }

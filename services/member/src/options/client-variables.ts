@@ -17,7 +17,9 @@ export function withoutClientVariables(
 ): { readonly env: Environment; readonly warnings: readonly string[] } {
   const usesBrokers = argv.some((arg) => /^--?nats-url(=|$)/.test(arg)) || Boolean(env["ETCD_NATS_URL"]);
   // With --nats-url the variables for the login may be meant for the member.
-  const ignored = ["QUORATE_NATS_URL", ...(usesBrokers ? [] : LOGIN_VARIABLES)].filter((name) => Boolean(env[name]));
+  const ignored = ["QUORATE_NATS_URL", ...(usesBrokers ? [] : LOGIN_VARIABLES)].filter((name) =>
+    Boolean(env[name]),
+  );
   if (ignored.length === 0) return { env, warnings: [] };
   const kept = Object.entries(env).filter(([name]) => !ignored.includes(name));
   const remedy = usesBrokers ? "" : "; to use brokers that run already, give --nats-url";

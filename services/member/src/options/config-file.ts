@@ -4,7 +4,13 @@ import { ConfigurationError } from "@quorate/options";
 import { withoutExperimentalPrefix, type GivenFlag } from "./etcd-flags";
 import { etcdFlag } from "./etcd-flag-table";
 import type { IgnoredSetting } from "./ignored-settings";
-import { isSettings, parseYamlSettings, type Setting, type Settings, type SingleValue } from "./yaml-settings";
+import {
+  isSettings,
+  parseYamlSettings,
+  type Setting,
+  type Settings,
+  type SingleValue,
+} from "./yaml-settings";
 
 /** The groups of etcd's configuration file, with the flag for each name in them. */
 const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -67,9 +73,13 @@ export function readConfigFile(path: string, isFlag: (name: string) => boolean):
   const flags: GivenFlag[] = [];
   const ignored: IgnoredSetting[] = [];
   for (const [documentIndex, document] of readDocuments(path).entries()) {
-    for (const { source, flag, setting, isUnknown, isForSecurity = false } of flattenSettings(path, document)) {
+    for (const { source, flag, setting, isUnknown, isForSecurity = false } of flattenSettings(
+      path,
+      document,
+    )) {
       // etcd reads only the first document.
-      if (documentIndex === 0 && !isUnknown && isFlag(flag)) pushAll(flags, flagOf(path, source, flag, setting));
+      if (documentIndex === 0 && !isUnknown && isFlag(flag))
+        pushAll(flags, flagOf(path, source, flag, setting));
       else {
         const why =
           documentIndex === 0
@@ -112,7 +122,13 @@ function flattenSettings(path: string, document: Settings): FileSetting[] {
       if (innerSetting === undefined) return [];
       const flag = flags.get(inner) ?? (isForSecurity ? guessFlag(name, inner) : `${name}.${inner}`);
       return [
-        { source: `${name}.${inner}`, flag, isUnknown: !flags.has(inner), isForSecurity, setting: innerSetting },
+        {
+          source: `${name}.${inner}`,
+          flag,
+          isUnknown: !flags.has(inner),
+          isForSecurity,
+          setting: innerSetting,
+        },
       ];
     });
   });
@@ -156,5 +172,7 @@ function formatSingleValue(name: string, { value, text }: SingleValue): string {
 }
 
 function configFileError(path: string, allowed: string, mayBeTransient = false): ConfigurationError {
-  return new ConfigurationError([{ source: `--config-file ${path}`, given: undefined, allowed, isTransient: mayBeTransient }]);
+  return new ConfigurationError([
+    { source: `--config-file ${path}`, given: undefined, allowed, isTransient: mayBeTransient },
+  ]);
 }

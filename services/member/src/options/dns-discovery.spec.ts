@@ -36,6 +36,8 @@ describe("discoverInitialCluster", () => {
 
   it("fails without records, and without one for this member", () => {
     expect(() => discoverInitialCluster(OPTIONS, responding())).toThrow("there are no SRV records");
-    expect(() => discoverInitialCluster(OPTIONS, responding("b.example.com"))).toThrow("no SRV record leads to");
+    expect(() => discoverInitialCluster(OPTIONS, responding("b.example.com"))).toThrow(
+      "no SRV record leads to",
+    );
   });
 });

@@ -48,9 +48,13 @@ export function discoverInitialCluster(options: DiscoveryOptions, lookUp: DnsLoo
       return `${isOwn ? name : hostPort}=${scheme}://${hostPort}`;
     }),
   );
-  if (initialMembers.length === 0) throw discoveryError(domain, `there are no SRV records for ${services.join(" or ")}`);
+  if (initialMembers.length === 0)
+    throw discoveryError(domain, `there are no SRV records for ${services.join(" or ")}`);
   if (!knowsItself)
-    throw discoveryError(domain, `no SRV record leads to this member's peer URL ${advertisedPeerUrls.join()}`);
+    throw discoveryError(
+      domain,
+      `no SRV record leads to this member's peer URL ${advertisedPeerUrls.join()}`,
+    );
   return initialMembers.join();
 }
 
@@ -90,5 +94,7 @@ function queryDns(services: readonly string[], hosts: readonly string[]): DnsRes
 }
 
 function discoveryError(domain: string, why: string): ConfigurationError {
-  return new ConfigurationError([{ source: "--discovery-srv", given: domain, allowed: why, isTransient: true }]);
+  return new ConfigurationError([
+    { source: "--discovery-srv", given: domain, allowed: why, isTransient: true },
+  ]);
 }

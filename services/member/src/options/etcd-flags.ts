@@ -61,7 +61,9 @@ function normalizeList(text: string): string {
 }
 
 /** Feature gates that are flags here. All others have no effect. */
-const FEATURE_GATE_FLAGS: Readonly<Record<string, string | undefined>> = { InitialCorruptCheck: "initial-corrupt-check" };
+const FEATURE_GATE_FLAGS: Readonly<Record<string, string | undefined>> = {
+  InitialCorruptCheck: "initial-corrupt-check",
+};
 
 /** Removes the prefix that many flags had in some version of etcd. */
 export function withoutExperimentalPrefix(name: string): string {
@@ -143,7 +145,11 @@ export function parseEtcdFlags(flags: readonly GivenFlag[], rules: FlagRules): P
     const definition = etcdFlag(flag.name);
     const value = definition === undefined ? flag.value : normalizeValue(flag, definition);
     if (value === INVALID) {
-      problems.push({ source: flag.source, given: flag.value, allowed: `needs ${EXPECTED[definition!.value]}` });
+      problems.push({
+        source: flag.source,
+        given: flag.value,
+        allowed: `needs ${EXPECTED[definition!.value]}`,
+      });
     } else if (definition === undefined || definition.effect.kind === "works") {
       pushAll(args, toMemberArgs(flag, value, definition, { ...rules, warnings }));
     } else if (value !== "" || definition.value !== "text") {

@@ -15,7 +15,10 @@ type GivenOptions = OptionsOf<typeof MEMBER_OPTIONS>;
 export function checkInitialMembers(options: InitialMemberOptions, hasData: boolean): string[] {
   if (hasData) return [];
   const { name, initialCluster } = options;
-  const problems = checkOmittedMembers(options.initialClusterWithout, parseInitialCluster(initialCluster ?? ""));
+  const problems = checkOmittedMembers(
+    options.initialClusterWithout,
+    parseInitialCluster(initialCluster ?? ""),
+  );
   if (options.join !== undefined && (initialCluster ?? options.discoverySrv) !== undefined)
     return ["--join takes the place of --initial-cluster and --discovery-srv: give only one of them"];
   if (initialCluster === undefined) return problems;
@@ -41,7 +44,10 @@ export function advertisedPeerUrls(
  * Returns the peer URLs that `--initial-cluster` has for this member. They may name another host than `--initial-advertise-peer-urls`:
  * etcd accepts that if both have the same address. The others know the member by these URLs.
  */
-export function initialPeerUrls({ name, initialCluster }: InitialMemberOptions): readonly string[] | undefined {
+export function initialPeerUrls({
+  name,
+  initialCluster,
+}: InitialMemberOptions): readonly string[] | undefined {
   if (initialCluster === undefined) return undefined;
   return parseInitialCluster(initialCluster).find((initialMember) => initialMember.name === name)?.peerUrls;
 }

@@ -158,16 +158,26 @@ export function parseMemberOptions(
     env["QUORATE_CONFIG_FILE"];
   const unknownOwn = unknownVariables(env, [...parse.variables, "QUORATE_CONFIG_FILE"]);
   const warnings = variableWarnings(file ? unknownOwn : [...variables.unknown, ...unknownOwn]);
-  const obsoleteCaFlags = flagsOfEnvironment(env, (name) => name.endsWith("ca-file") && !isFlag(name)).given.map(
-    (flag) => ({ ...flag, why: "a member has no such variable. Correct its name, or remove it" }),
-  );
+  const obsoleteCaFlags = flagsOfEnvironment(
+    env,
+    (name) => name.endsWith("ca-file") && !isFlag(name),
+  ).given.map((flag) => ({ ...flag, why: "a member has no such variable. Correct its name, or remove it" }));
   const quorateVariables = ownVariables(env);
   if (!file) {
     const overridingNames = new Set([...commandLineFlags, ...quorateVariables].map(({ name }) => name));
     const etcdVariables = variables.given.filter(({ name }) => !overridingNames.has(name));
     pushAll(warnings, clientVariableWarnings);
-    refuseUnmet(obsoleteCaFlags.filter(keepFlag), [...etcdVariables, ...quorateVariables, ...commandLineFlags]);
-    return resolveOptions([...etcdVariables, ...commandLineFlags].filter(keepFlag), commandLine.rest, env, warnings);
+    refuseUnmet(obsoleteCaFlags.filter(keepFlag), [
+      ...etcdVariables,
+      ...quorateVariables,
+      ...commandLineFlags,
+    ]);
+    return resolveOptions(
+      [...etcdVariables, ...commandLineFlags].filter(keepFlag),
+      commandLine.rest,
+      env,
+      warnings,
+    );
   }
   const { flags: given, ignored } = readConfigFile(file, isFlag);
   const overridden = [...commandLineFlags, ...variables.given, ...quorateVariables]
@@ -183,7 +193,9 @@ export function parseMemberOptions(
     warnings.push(
       `only the configuration file ${file} counts, so these have no effect: ${sourcesOf(overridden)}`,
     );
-  const keptVariables = Object.fromEntries(VARIABLES_KEPT_WITH_FILE.map((variable) => [variable, env[variable]]));
+  const keptVariables = Object.fromEntries(
+    VARIABLES_KEPT_WITH_FILE.map((variable) => [variable, env[variable]]),
+  );
   return resolveOptions(given.filter(keepFlag), commandLine.rest, keptVariables, warnings);
 }
 
@@ -219,7 +231,9 @@ function resolveOptions(
   };
   const accessProblems = options.natsUrl === undefined ? checkPeerAccess(options) : [];
   if (accessProblems.length > 0)
-    throw new ConfigurationError(accessProblems.map((allowed) => ({ source: "", given: undefined, allowed })));
+    throw new ConfigurationError(
+      accessProblems.map((allowed) => ({ source: "", given: undefined, allowed })),
+    );
   return {
     options: {
       ...options,

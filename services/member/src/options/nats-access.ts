@@ -47,8 +47,7 @@ export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
   }
   const url = configuredUrl ?? NATS_URL_DEFAULT;
   // The broker itself would cut off an application that is slow or busy.
-  if (natsClients !== undefined)
-    return { listenNatsUrl: url, natsProxyUrl: url, natsAdmits: "with-secret" };
+  if (natsClients !== undefined) return { listenNatsUrl: url, natsProxyUrl: url, natsAdmits: "with-secret" };
   return configuredUrl === undefined && !admitsLocalUsers(settings)
     ? { listenNatsUrl: url, natsProxyUrl: undefined, natsAdmits: "with-secret" }
     : { listenNatsUrl: url, natsProxyUrl: url, natsAdmits: "anybody" };

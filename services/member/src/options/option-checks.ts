@@ -37,7 +37,8 @@ export function checkPeerTls(options: PeerTlsOptions): string[] {
 }
 
 function hasPeerTls(options: PeerTlsOptions): boolean {
-  const initialMembers = options.initialCluster === undefined ? [] : parseInitialCluster(options.initialCluster);
+  const initialMembers =
+    options.initialCluster === undefined ? [] : parseInitialCluster(options.initialCluster);
   const others = [...initialMembers.flatMap(({ peerUrls }) => peerUrls), ...(options.join ?? [])];
   return options.listenPeerUrls.some(isEncryptedUrl) || encryptsPlainUrls(options, others);
 }

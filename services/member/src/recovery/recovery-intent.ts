@@ -135,7 +135,11 @@ export async function stageRecovery(
   writeRestoreIntent(directory, { ...intent, isStaged: true });
 }
 
-function recoveredLineage(record: MemberRecord, intent: RestoreRecoveryIntent, source: RecoverySource): Lineage {
+function recoveredLineage(
+  record: MemberRecord,
+  intent: RestoreRecoveryIntent,
+  source: RecoverySource,
+): Lineage {
   const { clusterId, mark, ancestors = [], fork } = source;
   const own = record.identity && lineageOf(record, record.identity.clusterId);
   // A backup without a lineage has no nonce (`mark`).
@@ -210,7 +214,11 @@ export async function applyRestoreIntent(directory: string): Promise<"done" | "b
   return "done";
 }
 
-async function stageOwnData(directory: string, nodeDir: string, intent: RestoreRecoveryIntent): Promise<void> {
+async function stageOwnData(
+  directory: string,
+  nodeDir: string,
+  intent: RestoreRecoveryIntent,
+): Promise<void> {
   try {
     await stageRecoveryFrom(nodeDir, directory, intent);
   } catch (error) {
@@ -243,7 +251,8 @@ function swapInside(directory: string): void {
     quarantineData(directory);
     renameSync(join(directory, STAGING_DIRECTORY), join(directory, STAGED_DATA_DIRECTORY));
   }
-  if (existsSync(join(directory, STAGED_DATA_DIRECTORY)) || isInstallingStagedData(directory)) installStagedData(directory);
+  if (existsSync(join(directory, STAGED_DATA_DIRECTORY)) || isInstallingStagedData(directory))
+    installStagedData(directory);
 }
 
 function swap({ directory, nodeDir }: DataDirectoryHandle, quarantineName: string): void {

@@ -29,7 +29,10 @@ export function encodeRetiredCopy(
 }
 
 /** @throws The response is malformed. */
-export function decodeRetiredCopy(payload: Uint8Array): Pick<SurveyedCopy, "last" | "committed" | "revision"> & {
+export function decodeRetiredCopy(payload: Uint8Array): Pick<
+  SurveyedCopy,
+  "last" | "committed" | "revision"
+> & {
   readonly record: MemberRecord;
   readonly clusterId: bigint;
 } {

@@ -62,7 +62,9 @@ export function memberSettingsOf(options: MemberOptions): MemberSettings {
     natsUrl: options.natsUrl ?? [toConnectableUrl(options.listenNatsUrl)],
     initialMembers,
     givenPeers: [
-      ...initialMembers.filter((initialMember) => initialMember.name !== name).flatMap(({ peerUrls }) => peerUrls),
+      ...initialMembers
+        .filter((initialMember) => initialMember.name !== name)
+        .flatMap(({ peerUrls }) => peerUrls),
       ...(options.join ?? []).filter((url) => !advertised.includes(url)),
     ],
   };
@@ -81,11 +83,16 @@ export function autoTlsDirectoryOf(options: MemberOptions): string {
   const etcdCertDirectory = join(configuredDataDir(options), "fixtures", "client");
   const ownCertDirectory = join(memberDirectory(options), "fixtures", "client");
   // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start
-  return !existsSync(join(ownCertDirectory, "cert.pem")) && hasSelfSignedFiles(etcdCertDirectory) ? etcdCertDirectory : ownCertDirectory;
+  return !existsSync(join(ownCertDirectory, "cert.pem")) && hasSelfSignedFiles(etcdCertDirectory)
+    ? etcdCertDirectory
+    : ownCertDirectory;
 }
 
 export function nodeOptionsOf(options: MemberOptions, settings: MemberSettings): ParsedNodeOptions {
-  const initialMembers = settings.initialMembers.map((initialMember) => ({ ...initialMember, id: initialMember.id as MemberId }));
+  const initialMembers = settings.initialMembers.map((initialMember) => ({
+    ...initialMember,
+    id: initialMember.id as MemberId,
+  }));
   return {
     ...commonOptions(options, settings),
     ...NO_PROBES,

@@ -35,7 +35,9 @@ export class ServiceManagerNotifier {
    */
   async readyAfter(checks: readonly HealthCheck[], live: readonly HealthCheck[] = []): Promise<void> {
     while (!this.#isStopping) {
-      const faults = await new Promise<readonly (string | undefined)[]>((done) => runHealthChecks(checks, done));
+      const faults = await new Promise<readonly (string | undefined)[]>((done) =>
+        runHealthChecks(checks, done),
+      );
       if (this.#isStopping) return;
       if (faults.every((fault) => fault === undefined)) return this.#ready(live);
       await pause(READY_CHECK_MS);

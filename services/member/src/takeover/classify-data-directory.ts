@@ -111,7 +111,10 @@ function inspectEtcdFiles({ directory, walDir }: MemberDirectoryOptions): EtcdFi
 function inspectOwnDirectory(directory: string): TakeoverDirectory {
   const dataDir = join(directory, TAKEOVER_SUBDIRECTORY);
   return lazyFields({
-    hasMarker: () => listTakeoverMarkers(join(directory, "member")).some((marker) => marker === expectedTakeoverMarker(dataDir)),
+    hasMarker: () =>
+      listTakeoverMarkers(join(directory, "member")).some(
+        (marker) => marker === expectedTakeoverMarker(dataDir),
+      ),
     expectsMarker: () => listTakeoverMarkers(dataDir).length > 0,
     hasData: () => readMember(dataDir)?.hasRun === true || hasActiveLog(join(dataDir, "member")),
     memberId: () => readMember(dataDir)?.memberId,

@@ -84,7 +84,9 @@ export class EtcdMembers {
       this.#set(parseHexId(decodeUtf8(key)), parseAttributes(decodeUtf8(value)));
     for (const { key } of database.readAllRows(EtcdBucket.MEMBERS_REMOVED))
       this.#removed.add(parseHexId(decodeUtf8(key)));
-    const row = database.readAllRows(EtcdBucket.META).find(({ key }) => decodeUtf8(key) === CONFIGURATION_KEY);
+    const row = database
+      .readAllRows(EtcdBucket.META)
+      .find(({ key }) => decodeUtf8(key) === CONFIGURATION_KEY);
     if (row !== undefined)
       this.#setLearners(LEARNERS.exec(decodeUtf8(row.value))?.[1]!.split(",").map(BigInt) ?? []);
   }

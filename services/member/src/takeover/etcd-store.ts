@@ -32,7 +32,9 @@ export class EtcdStore {
 
   constructor(readonly reader: DatabaseReader) {
     const meta = new Map(
-      reader.readAllRows(EtcdBucket.META).map(({ key, value }) => [Buffer.from(key).toString(), copyBytes(value)]),
+      reader
+        .readAllRows(EtcdBucket.META)
+        .map(({ key, value }) => [Buffer.from(key).toString(), copyBytes(value)]),
     );
     const metaOf = (name: Uint8Array): Uint8Array | undefined => meta.get(Buffer.from(name).toString());
     this.consistentIndex = decodeUint64(metaOf(EtcdMeta.CONSISTENT_INDEX)) ?? 0;

@@ -87,7 +87,11 @@ export class HandoverService implements AsyncDisposable {
     return {
       hash: hash!,
       directories: new Map(directories.map(([id, directory]) => [parseHexId(id), directory])),
-      rows: columns.map((column, position) => ({ column, key: parts[2 * position]!, value: parts[2 * position + 1]! })),
+      rows: columns.map((column, position) => ({
+        column,
+        key: parts[2 * position]!,
+        value: parts[2 * position + 1]!,
+      })),
       entries: terms.map((term, position) => ({
         term,
         index: after + 1 + position,

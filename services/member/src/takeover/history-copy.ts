@@ -109,7 +109,11 @@ export class HistoryCopy {
   async compact(): Promise<void> {
     const upTo = Math.min(this.#progress.compactRevision, this.#progress.revision) as Revision;
     while (this.loader.compactStep(upTo, COMPACTION_BUDGET))
-      await this.afterStep({ phase: "compacting", bytes: COMPACTION_BUDGET * ROW_OVERHEAD_BYTES, fraction: 0 });
+      await this.afterStep({
+        phase: "compacting",
+        bytes: COMPACTION_BUDGET * ROW_OVERHEAD_BYTES,
+        fraction: 0,
+      });
   }
 
   /** Makes the copy durable. */
@@ -158,8 +162,14 @@ export class HistoryCopy {
     const before = this.#progress;
     if (compareHistory(before, store) === "other") throw new UnusableCopyError(OTHER_HISTORY_REASON);
     const { consistentIndex: index, compactRevision, finishedCompaction } = store;
-    const isNextCompacted = next > 1 && compactRevision >= next && compactRevision > before.finishedCompaction;
-    this.#updateProgress({ index, compactRevision, finishedCompaction, ...(isNextCompacted && { gapBefore: next + 1 }) });
+    const isNextCompacted =
+      next > 1 && compactRevision >= next && compactRevision > before.finishedCompaction;
+    this.#updateProgress({
+      index,
+      compactRevision,
+      finishedCompaction,
+      ...(isNextCompacted && { gapBefore: next + 1 }),
+    });
     this.#lastReadStore = store;
   }
 
@@ -185,7 +195,8 @@ export class HistoryCopy {
   }
 }
 
-export const OTHER_HISTORY_REASON = "they are of another history: etcd's data were restored or set back since";
+export const OTHER_HISTORY_REASON =
+  "they are of another history: etcd's data were restored or set back since";
 
 /**
  * Compares etcd's database with a copy.

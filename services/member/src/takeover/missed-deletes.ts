@@ -23,7 +23,10 @@ interface Version {
 const STEP_KEYS = 1000;
 
 /** The current versions of all keys that the entries may have deleted. A key may come several times. */
-export function* possiblyDeletedVersions(entries: Iterable<EntryWithRequest>, copy: Copy): Generator<Version> {
+export function* possiblyDeletedVersions(
+  entries: Iterable<EntryWithRequest>,
+  copy: Copy,
+): Generator<Version> {
   const ranges = new Set<string>();
   let keys: Uint8Array[] = [];
   const lookUp = (): Version[] => copy.versionsOf(keys).filter((version) => version !== undefined);

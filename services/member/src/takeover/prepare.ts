@@ -119,7 +119,8 @@ export async function readRunningEtcd(
     try {
       return EtcdDirectory.read(paths, bookmark);
     } catch (error) {
-      const mayBeTransient = error instanceof CorruptLogError || (error as NodeJS.ErrnoException).code === "ENOENT";
+      const mayBeTransient =
+        error instanceof CorruptLogError || (error as NodeJS.ErrnoException).code === "ENOENT";
       if (!mayBeTransient || attempt === READ_ATTEMPTS) throw error;
       await pause(POLL_MS);
     }
@@ -327,7 +328,8 @@ class Preparation {
 
   #moveBookmark(index: number): void {
     const { log, snapshotIndex } = this.#etcd;
-    this.#bookmark = log.bookmark({ index, margin: BOOKMARK_MARGIN, outlineAfter: snapshotIndex }) ?? this.#bookmark;
+    this.#bookmark =
+      log.bookmark({ index, margin: BOOKMARK_MARGIN, outlineAfter: snapshotIndex }) ?? this.#bookmark;
     if (this.#bookmark === undefined || this.#bookmark.witness.term <= RESTORED_TERM)
       throw new StoredMemberError(
         `etcd has not served from ${this.context.directory} yet. Start it first, or start Quorate there without a preparation.`,
@@ -345,7 +347,12 @@ class Preparation {
     if (expected !== undefined)
       writePrepared(directory, { bookmark: this.#bookmark!, progress: expected, isClosed: false });
     const pace: AfterStep = (done) => this.#afterStep(done);
-    this.#open = await openCopy({ directory: preparedPath, databasePath: this.#etcd.databasePath, expected, afterStep: pace });
+    this.#open = await openCopy({
+      directory: preparedPath,
+      databasePath: this.#etcd.databasePath,
+      expected,
+      afterStep: pace,
+    });
     if (expected === undefined) this.#saveProgress();
   }
 
@@ -393,7 +400,8 @@ class Preparation {
     const end = performance.now() + milliseconds;
     do {
       await pause(Math.min(Math.max(end - performance.now(), 0), POLL_MS));
-      if (this.dependencies.signal.aborted || hasTakenOver(this.context.directory)) throw new PreparationStopped();
+      if (this.dependencies.signal.aborted || hasTakenOver(this.context.directory))
+        throw new PreparationStopped();
     } while (performance.now() < end);
   }
 }

@@ -8,11 +8,19 @@
 import { join } from "node:path";
 import { InputFile } from "@quorate/etcd-data";
 import { RESTORED_TERM } from "@quorate/lifecycle";
-import { changeRecord, hasTakenOver, isEtcdDirectory, resolveMemberDirectory, readRecord } from "@quorate/member-directory";
+import {
+  changeRecord,
+  hasTakenOver,
+  isEtcdDirectory,
+  resolveMemberDirectory,
+  readRecord,
+} from "@quorate/member-directory";
 import { etcdPaths, lastLogFile } from "./etcd-directory";
 import { writeKeepingMtime } from "./stale-database";
 
-const MARKER_TEXT = Buffer.from("A member of Quorate has gone on from this database. It lacks all writes since.");
+const MARKER_TEXT = Buffer.from(
+  "A member of Quorate has gone on from this database. It lacks all writes since.",
+);
 /** The first page has at least 4096 bytes, of which etcd uses 80. */
 const OFFSET = 1024;
 

@@ -12,7 +12,13 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { writeRecord, ensureDirectoryId, readMember, writeMember, memberDirectory } from "@quorate/member-directory";
+import {
+  writeRecord,
+  ensureDirectoryId,
+  readMember,
+  writeMember,
+  memberDirectory,
+} from "@quorate/member-directory";
 import { continueCluster } from "@quorate/raft-node";
 import { ACTIVE_RECORD } from "@quorate/lifecycle";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";

@@ -23,9 +23,19 @@ import { repairOverlaidData, readIdentityFromDatabases } from "@quorate/raft-nod
 import { StorageLockedError, StorageFormatError } from "@quorate/storage";
 import type { Logger } from "@quorate/telemetry";
 import { lockHolder } from "../data-directory/lock-holder";
-import { classifyMemberContents, describeDirectoryProblem, classifyDataDirectory, type MemberDirectoryOptions } from "./classify-data-directory";
+import {
+  classifyMemberContents,
+  describeDirectoryProblem,
+  classifyDataDirectory,
+  type MemberDirectoryOptions,
+} from "./classify-data-directory";
 import { readEtcdDirectory } from "./left-by-etcd";
-import { expectedTakeoverMarker, listTakeoverMarkers, markTakeover, removeTakeoverMarkers } from "./takeover-marker";
+import {
+  expectedTakeoverMarker,
+  listTakeoverMarkers,
+  markTakeover,
+  removeTakeoverMarkers,
+} from "./takeover-marker";
 
 interface Dependencies {
   readonly logger: Pick<Logger, "warn">;

@@ -1,7 +1,13 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { closeSync, fstatSync, fsyncSync, futimesSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { DatabaseReader, InputFile, createStaleMarker, detectStaleness, type Staleness } from "@quorate/etcd-data";
+import {
+  DatabaseReader,
+  InputFile,
+  createStaleMarker,
+  detectStaleness,
+  type Staleness,
+} from "@quorate/etcd-data";
 import { hasTakenOver, isEtcdDirectory } from "@quorate/member-directory";
 import { etcdPaths } from "./etcd-directory";
 
@@ -10,7 +16,8 @@ export function markStaleDatabase(directory: string): void {
   if (!hasTakenOver(directory) || !isEtcdDirectory(directory)) return;
   using file = new InputFile(join(etcdPaths(directory).snapshots, "db"));
   const reader = new DatabaseReader(file);
-  if (detectStaleness(reader, file.readAt) !== "left-behind") writeKeepingMtime(file.path, createStaleMarker(reader));
+  if (detectStaleness(reader, file.readAt) !== "left-behind")
+    writeKeepingMtime(file.path, createStaleMarker(reader));
 }
 
 export function stalenessAt(databasePath: string): Staleness | undefined {

@@ -25,7 +25,10 @@ export interface TakeoverPeersOptions {
   readonly self: bigint;
   readonly clusterId: bigint;
   /** Handles a request. What it has promised must be on disk when it returns. */
-  readonly handleRequest: (request: BallotRequest) => { readonly report: TakeoverReport; readonly agrees: boolean };
+  readonly handleRequest: (request: BallotRequest) => {
+    readonly report: TakeoverReport;
+    readonly agrees: boolean;
+  };
 }
 
 const PEER_RESPONSE = z.object({
@@ -50,18 +53,23 @@ export class TakeoverPeers implements Disposable {
     const { self, clusterId, handleRequest: respond } = options;
     // Each initial member gets a response, also one that asks for no ballot.
     const read = (payload: Uint8Array) => ({ question: decodeBallotRequest(payload, clusterId) });
-    this.#subscription = serveBootstrapSubject(dependencies, self, ["founders", read], ({ question }, reply) => {
-      const { report, agrees } = respond(question ?? { kind: "report" });
-      const copy = {
-        clusterId: hexId(clusterId),
-        revision: 0,
-        lastIndex: report.last.index,
-        appliedIndex: report.last.index,
-        hasLeader: false,
-      };
-      const takeover = question && { report: reportFields(report), agrees };
-      reply({ state: "begun", copy, takeover });
-    });
+    this.#subscription = serveBootstrapSubject(
+      dependencies,
+      self,
+      ["founders", read],
+      ({ question }, reply) => {
+        const { report, agrees } = respond(question ?? { kind: "report" });
+        const copy = {
+          clusterId: hexId(clusterId),
+          revision: 0,
+          lastIndex: report.last.index,
+          appliedIndex: report.last.index,
+          hasLeader: false,
+        };
+        const takeover = question && { report: reportFields(report), agrees };
+        reply({ state: "begun", copy, takeover });
+      },
+    );
   }
 
   [Symbol.dispose](): void {
@@ -77,7 +85,13 @@ export class TakeoverPeers implements Disposable {
   async #requestFrom(id: bigint, request: BallotRequest): Promise<PeerResponse> {
     const { self, clusterId } = this.options;
     const payload = encodeBallotRequest(self, clusterId, request);
-    const response = await requestOnBootstrapSubject(this.dependencies, id, payload, PEER_RESPONSE, RESPONSE_TIMEOUT_MS);
+    const response = await requestOnBootstrapSubject(
+      this.dependencies,
+      id,
+      payload,
+      PEER_RESPONSE,
+      RESPONSE_TIMEOUT_MS,
+    );
     if (response === undefined) return { kind: "none" };
     const { state, takeover, copy, directories } = response;
     if (state === "empty") return { kind: "empty" };

@@ -136,8 +136,12 @@ export class Takeover {
     for (;;) {
       const responses = await peers.broadcast(others, { kind: "report" });
       if (await this.#mayJoin(responses, connection))
-        return await this.#follow(await this.#findServingSource(others, peers, handovers), { conversion, handovers });
-      if (this.#choice === undefined) await this.#choose(responses, (question) => peers.broadcast(others, question));
+        return await this.#follow(await this.#findServingSource(others, peers, handovers), {
+          conversion,
+          handovers,
+        });
+      if (this.#choice === undefined)
+        await this.#choose(responses, (question) => peers.broadcast(others, question));
       const choice = this.#choice;
       if (choice?.source === memberId) {
         handovers.serve(await this.#runAsSource(conversion));
@@ -190,7 +194,10 @@ export class Takeover {
   }
 
   /** Learns the choice from another member, or proposes one. */
-  async #choose(responses: ResponsesByMember, broadcast: (question: BallotRequest) => Promise<ResponsesByMember>): Promise<void> {
+  async #choose(
+    responses: ResponsesByMember,
+    broadcast: (question: BallotRequest) => Promise<ResponsesByMember>,
+  ): Promise<void> {
     const reports = [this.#report, ...reportsIn(responses)];
     if (areFromDifferentSnapshots(reports)) return;
     const { memberId: source } = this.#directory;
@@ -215,7 +222,9 @@ export class Takeover {
     const running = [...responses].flatMap(([id, response]) =>
       response.kind === "running" ? [{ id, ...response }] : [],
     );
-    const foreignMember = running.find((other) => other.clusterId !== undefined && other.clusterId !== clusterId);
+    const foreignMember = running.find(
+      (other) => other.clusterId !== undefined && other.clusterId !== clusterId,
+    );
     if (foreignMember !== undefined)
       throw new StoredMemberError(
         `Cannot take over the data of ${String(this.#directory)}: ${this.#nameOf(foreignMember.id)} runs in the cluster ` +

@@ -55,7 +55,8 @@ export function historyCommand(): Command {
         process.stderr.write("The data of Secrets is hidden. --show-secrets shows it.\n");
       const truncationHint = historyEndHint(history);
       // The hint goes to standard error, because scripts read standard output. The other formats have fields for it.
-      if ((format === "simple" || format === "table") && truncationHint !== undefined) process.stderr.write(`${truncationHint}\n`);
+      if ((format === "simple" || format === "table") && truncationHint !== undefined)
+        process.stderr.write(`${truncationHint}\n`);
     });
 }
 

@@ -14,7 +14,9 @@ export async function writeKeepingLeases<T>(
 ): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     // A key that the user may only write counts as existing, until the cluster says otherwise.
-    const keyExists = await Promise.all(keys.map(async (key) => (await exists(client, key)) ?? attempt === 1));
+    const keyExists = await Promise.all(
+      keys.map(async (key) => (await exists(client, key)) ?? attempt === 1),
+    );
     const existing = new Set(keys.filter((_key, index) => keyExists[index]).map((key) => binaryString(key)));
     try {
       return await write((key) => existing.has(binaryString(key)));

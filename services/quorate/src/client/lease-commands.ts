@@ -77,7 +77,9 @@ function keepAliveCommand(dialect: Dialect): Command {
           }
           if (flags.once === true) throw new RelayedError("etcdserver: requested lease not found");
           const isMachineReadable = format === "json" || format === "fields";
-          process[isMachineReadable ? "stderr" : "stdout"].write(`lease ${leaseText(id)} expired or revoked.\n`);
+          process[isMachineReadable ? "stderr" : "stdout"].write(
+            `lease ${leaseText(id)} expired or revoked.\n`,
+          );
         },
       );
     });

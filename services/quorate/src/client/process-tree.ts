@@ -63,7 +63,9 @@ export class ProcessTree implements Disposable {
     const all = listProcesses();
     this.#self = all.find(({ pid }) => pid === process.pid);
     const childrenOf = Map.groupBy(all, ({ parent }) => parent);
-    const children = (childrenOf.get(process.pid) ?? []).filter(({ pid }) => !this.#unrelatedChildren.has(pid));
+    const children = (childrenOf.get(process.pid) ?? []).filter(
+      ({ pid }) => !this.#unrelatedChildren.has(pid),
+    );
     const remembered = new Set(this.#reap === undefined ? this.#lastScan.map(({ pid }) => pid) : []);
     const descendants = new Set([...children, ...all.filter(({ pid }) => remembered.has(pid))]);
     for (const { pid } of descendants) for (const child of childrenOf.get(pid) ?? []) descendants.add(child);
@@ -108,7 +110,8 @@ function hasOwnProc(): boolean {
 }
 
 function listProcesses(): ProcessEntry[] {
-  if (hasOwnProc()) return readdirSync("/proc").flatMap((name) => (/^\d+$/.test(name) ? readProcStat(name) : []));
+  if (hasOwnProc())
+    return readdirSync("/proc").flatMap((name) => (/^\d+$/.test(name) ? readProcStat(name) : []));
   if (process.platform === "linux") return [];
   return execFileSync("ps", ["-A", "-o", "pid=,ppid=,stat=,ucomm="], { encoding: "utf8" })
     .trim()

@@ -66,9 +66,13 @@ export function keyRange(key: Bytes, flags: KeyFlags, end?: Bytes): KeyRange {
   if (end !== undefined && flags.rangeEnd !== undefined)
     throw usageError("The end of the range is given twice.");
   const rangeEnd = end ?? flags.rangeEnd;
-  const rangeSelectors = [flags.prefix === true, flags.fromKey === true, rangeEnd !== undefined].filter(Boolean);
-  if (rangeSelectors.length > 1) throw usageError("--prefix, --from-key and --range-end exclude one another.");
-  if (flags.exact === true && rangeSelectors.length > 0) throw usageError("--exact means one key, and not a range.");
+  const rangeSelectors = [flags.prefix === true, flags.fromKey === true, rangeEnd !== undefined].filter(
+    Boolean,
+  );
+  if (rangeSelectors.length > 1)
+    throw usageError("--prefix, --from-key and --range-end exclude one another.");
+  if (flags.exact === true && rangeSelectors.length > 0)
+    throw usageError("--exact means one key, and not a range.");
   if (flags.prefix === true) return key.length === 0 ? everyKey() : prefix(key);
   if (flags.fromKey === true) return key.length === 0 ? everyKey() : startingAt(key);
   if (key.length === 0) throw usageError("The key is empty. Use --prefix for all keys.", ToolExit.FAILED);

@@ -24,7 +24,9 @@ const WITHOUT_LEADER =
 
 /** Returns why a member sees no leader, as far as the overview shows. etcd has no overview. */
 export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">): Promise<Advice> {
-  const overview = await client.inspection.overview({ timeoutMs: OVERVIEW_TIMEOUT_MS }).catch(() => undefined);
+  const overview = await client.inspection
+    .overview({ timeoutMs: OVERVIEW_TIMEOUT_MS })
+    .catch(() => undefined);
   if (overview !== undefined && getRemedyContext(overview).hasLeader)
     return partitionProblem(overview.members.filter(({ role }) => role === "leader"));
   const { text, remedy } =

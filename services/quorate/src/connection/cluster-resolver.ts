@@ -90,11 +90,15 @@ export async function resolveClusterAddress(
       "This command reaches the cluster only through a broker. Give --nats-url in place of --endpoints.",
     );
   const variables = givenFlags.endpoints === undefined ? process.env : {};
-  const flags = { ...(await installationLogin(installation, user)), ...withBrokerLogin(givenFlags, variables, user) };
+  const flags = {
+    ...(await installationLogin(installation, user)),
+    ...withBrokerLogin(givenFlags, variables, user),
+  };
   const timeoutMs = parseRequestTimeoutMs(flags);
   const dataDir = resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
   const clusterFile = readClusterFile(dataDir);
-  const devCluster = flags.cluster === undefined || flags.cluster === clusterFile?.cluster ? clusterFile : undefined;
+  const devCluster =
+    flags.cluster === undefined || flags.cluster === clusterFile?.cluster ? clusterFile : undefined;
   if (flags.dataDir !== undefined && devCluster === undefined && flags.natsUrl === undefined) {
     throw new CommandError(
       `No development cluster has run in ${dataDir}. Give another --data-dir, or --nats-url.`,
@@ -103,7 +107,8 @@ export async function resolveClusterAddress(
   const discovered = await discoverCluster(flags, devCluster);
   const isDevelopment = flags.natsUrl === undefined && devCluster !== undefined;
   const discoverCredentials = (): string | undefined => {
-    const ofDevCluster = discovered.servers === devCluster?.natsUrl ? developmentCredentials(dataDir, user) : undefined;
+    const ofDevCluster =
+      discovered.servers === devCluster?.natsUrl ? developmentCredentials(dataDir, user) : undefined;
     if (ofDevCluster !== undefined || isDevelopment) return ofDevCluster;
     return localCredentials({ natsUrl: discovered.servers, cluster: discovered.cluster }, user);
   };
@@ -143,7 +148,10 @@ function developmentCredentials(dataDir: string, user: MemberUser): string | und
   return user === "backup" && existsSync(path) ? path : undefined;
 }
 
-async function discoverCluster(flags: ConnectionFlags, devCluster: ClusterFile | undefined): Promise<DiscoveredCluster> {
+async function discoverCluster(
+  flags: ConnectionFlags,
+  devCluster: ClusterFile | undefined,
+): Promise<DiscoveredCluster> {
   const { natsUrl: servers = devCluster?.natsUrl, cluster = devCluster?.cluster } = flags;
   if (servers === undefined) return await localCluster(cluster, flags);
   return { servers, cluster: cluster ?? (await clusterAt(servers, flags)) };

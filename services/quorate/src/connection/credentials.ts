@@ -29,7 +29,8 @@ export async function resolveCredentials(
     return undefined;
   }
   // A password in `--user NAME:PASSWORD` takes precedence over the variable.
-  const separatePassword = flags.password ?? (flags.user?.includes(":") ? undefined : firstSetVariable(env, VARIABLES.password));
+  const separatePassword =
+    flags.password ?? (flags.user?.includes(":") ? undefined : firstSetVariable(env, VARIABLES.password));
   if (separatePassword) return { user: text, password: separatePassword };
   const colon = text.indexOf(":");
   if (colon === 0) throw usageError("--user has no name before the colon.");

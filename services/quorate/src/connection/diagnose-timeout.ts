@@ -21,7 +21,9 @@ export async function diagnoseTimeout(connectionFlags: ConnectionFlags): Promise
     fetchLeaderId(flags).catch((error: unknown) =>
       error instanceof AccessError ? "refused" : lostResponsesExplanation(error),
     ),
-    withClient(flags, (client) => findUnresponsiveMembers(client, { timeoutMs: OVERVIEW_TIMEOUT_MS })).catch(() => undefined),
+    withClient(flags, (client) => findUnresponsiveMembers(client, { timeoutMs: OVERVIEW_TIMEOUT_MS })).catch(
+      () => undefined,
+    ),
   ]);
   if (leaderId === "refused")
     return "A member answers, but it may see no leader. `status` tells that to a --user with a valid password.";

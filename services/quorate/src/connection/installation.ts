@@ -72,7 +72,8 @@ export function installedMember(root = "/"): InstalledMember | undefined {
     name,
     owner: { uid, gid },
     dataDir: join(root, DATA_DIRECTORY),
-    members: readEnvironmentFiles([join(configDir, RESTORE_SETTINGS)])["MEMBERS"] ?? membersWithoutList(member),
+    members:
+      readEnvironmentFiles([join(configDir, RESTORE_SETTINGS)])["MEMBERS"] ?? membersWithoutList(member),
     backups: target
       ? { target, encryptionKeyFile: key || undefined, s3Files: s3SettingsIn(agent) }
       : undefined,

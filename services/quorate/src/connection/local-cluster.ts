@@ -112,7 +112,10 @@ function isRefused(cause: unknown): boolean {
 }
 
 /** Returns the addresses at which applications reach `servers` and the brokers that are connected to them, separated by commas. */
-export async function allBrokerAddresses(servers: readonly string[], tls?: BrokerTlsSettings): Promise<string> {
+export async function allBrokerAddresses(
+  servers: readonly string[],
+  tls?: BrokerTlsSettings,
+): Promise<string> {
   const infos = await Promise.all(
     servers.map((url) => fetchBrokerInfo(url, PROBE_TIMEOUT_MS, tls).catch(() => undefined)),
   );

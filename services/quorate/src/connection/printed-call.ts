@@ -22,7 +22,8 @@ type Call<T> = (client: QuorateClient, options: CallOptions, connection: Connect
 
 /** Calls the cluster, and prints the result in the format of `-w`. `call` must pass the options to the request whose response header is to be printed. */
 export async function printCall<T>(flags: OutputFlags, call: Call<T>, render: Renderer<T>): Promise<void> {
-  if (flags.writeOut === "protobuf") return void process.stdout.write(await fetchEncodedResponse(flags, call));
+  if (flags.writeOut === "protobuf")
+    return void process.stdout.write(await fetchEncodedResponse(flags, call));
   const format = parseOutputFormat(flags.writeOut);
   const { result, header } = await withClient(flags, (client, connection) =>
     withHeader((options) => call(client, options, connection)),

@@ -12,7 +12,12 @@ const CONCURRENCY = 8;
 const ATTEMPTS = 10;
 const PAUSE_MS = 500;
 /** Codes of errors that may be temporary. */
-const TEMPORARY_CODES: readonly string[] = ["UNAVAILABLE", "DEADLINE_EXCEEDED", "RESOURCE_EXHAUSTED", "UNKNOWN"];
+const TEMPORARY_CODES: readonly string[] = [
+  "UNAVAILABLE",
+  "DEADLINE_EXCEEDED",
+  "RESOURCE_EXHAUSTED",
+  "UNKNOWN",
+];
 
 /** Runs `action` for all items, several at once. */
 export async function forEachConcurrently<T>(

@@ -19,11 +19,15 @@ export async function useS3Settings(
 ): Promise<Disposable> {
   const url = URL.parse(target);
   if (url?.protocol !== "s3:") return await useS3Files(undefined);
-  const hasOperatorEndpoint = !url.searchParams.has("endpoint") && ENDPOINT_VARIABLES.some((name) => process.env[name]);
-  if (knownFiles?.variables !== undefined || (knownFiles === undefined && hasOperatorEndpoint)) return await useS3Files(knownFiles);
+  const hasOperatorEndpoint =
+    !url.searchParams.has("endpoint") && ENDPOINT_VARIABLES.some((name) => process.env[name]);
+  if (knownFiles?.variables !== undefined || (knownFiles === undefined && hasOperatorEndpoint))
+    return await useS3Files(knownFiles);
   for (const candidate of installed())
     if (await isSameTarget(url, candidate))
-      return await useS3Files(knownFiles ? { ...knownFiles, variables: candidate.s3Files?.variables } : candidate.s3Files);
+      return await useS3Files(
+        knownFiles ? { ...knownFiles, variables: candidate.s3Files?.variables } : candidate.s3Files,
+      );
   return await useS3Files(knownFiles);
 }
 

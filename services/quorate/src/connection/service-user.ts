@@ -50,7 +50,9 @@ export async function becomeServiceUser(owner: Owner, flags: object = {}): Promi
   const files = pathSources.flatMap(([holder, names]) =>
     names.flatMap((name) => {
       const path: unknown = Reflect.get(holder, name);
-      return typeof path === "string" ? [{ holder, name, given: path, copy: copyToUnlinkedFile(path, owner) }] : [];
+      return typeof path === "string"
+        ? [{ holder, name, given: path, copy: copyToUnlinkedFile(path, owner) }]
+        : [];
     }),
   );
   await becomeUser(owner);

@@ -23,7 +23,11 @@ export function brokerError(address: ClusterAddress, cause: unknown): CommandErr
       options,
     );
   const innerCause = (cause as Error).cause;
-  if (code !== "broker-unreachable" || innerCause instanceof BrokerTlsError || innerCause instanceof BrokerClosedError)
+  if (
+    code !== "broker-unreachable" ||
+    innerCause instanceof BrokerTlsError ||
+    innerCause instanceof BrokerClosedError
+  )
     return new CommandError(`${messageOf(cause)}.`, 1, options);
   const shownServers = hideCredentials(address.servers);
   if (address.isDevelopment) return new CommandError(developmentText(address, shownServers), 1, options);
@@ -32,7 +36,11 @@ export function brokerError(address: ClusterAddress, cause: unknown): CommandErr
   const advice = isClientAddress
     ? "Port 2379 is usually a client address: give it with --endpoints."
     : "Start the broker, or correct --nats-url. To reach a member at its client address, give --endpoints HOST:2379.";
-  return new CommandError(`No broker answers at ${shownServers}${causeSuffix(cause as Error)}. ${advice}`, 1, options);
+  return new CommandError(
+    `No broker answers at ${shownServers}${causeSuffix(cause as Error)}. ${advice}`,
+    1,
+    options,
+  );
 }
 
 function developmentText({ flags }: ClusterAddress, shownServers: string): string {

@@ -174,7 +174,10 @@ function parseNodeFlags(flags: DevFlags): Record<string, string> {
         : flags.witness,
   }).filter((flag): flag is [string, string] => flag[1] !== undefined);
   try {
-    parseNodeOptions([...PLACEHOLDER_MEMBER_FLAGS, ...nodeFlags.map(([flag, value]) => `--${flag}=${value}`)], {});
+    parseNodeOptions(
+      [...PLACEHOLDER_MEMBER_FLAGS, ...nodeFlags.map(([flag, value]) => `--${flag}=${value}`)],
+      {},
+    );
   } catch (error) {
     throw error instanceof ConfigurationError ? usageError(toDevFlagNames(error.message).split("\n")) : error;
   }
@@ -200,7 +203,8 @@ function parseEventPrefixes({ eventPrefixes, eventSubjects }: DevFlags): string 
   if (eventSubjects === "off")
     throw usageError("--event-prefixes publishes changes, but --event-subjects is off.");
   const invalidPrefix = eventPrefixes.split(",").find((prefix) => !isEventPrefix(prefix.trim()));
-  if (invalidPrefix !== undefined) throw usageError(`--event-prefixes "${invalidPrefix}" is not ${EVENT_PREFIX_FORM}.`);
+  if (invalidPrefix !== undefined)
+    throw usageError(`--event-prefixes "${invalidPrefix}" is not ${EVENT_PREFIX_FORM}.`);
   return eventPrefixes;
 }
 
@@ -216,7 +220,10 @@ function parseClientUrls(flags: DevFlags): string[] {
       ? undefined
       : wholeNumber("--gateways", flags.gateways, { min: 1, max: GATEWAYS_MAX });
   if (flags.clientUrls === undefined) {
-    return Array.from({ length: gateways ?? 1 }, (_, index) => `http://127.0.0.1:${FIRST_CLIENT_PORT + index}`);
+    return Array.from(
+      { length: gateways ?? 1 },
+      (_, index) => `http://127.0.0.1:${FIRST_CLIENT_PORT + index}`,
+    );
   }
   const urls = flags.clientUrls.split(",").map((url) => clientUrl(url.trim()));
   if (gateways !== undefined && gateways !== urls.length) {

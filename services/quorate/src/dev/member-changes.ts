@@ -97,7 +97,9 @@ async function promote(client: QuorateClient, name: string, id: bigint, dataDir:
       if (await isListed(client, id, (member) => !member.isLearner)) return;
       if (performance.now() > deadline) {
         const retryCommand = `\`${devClusterCommand(dataDir, `member promote ${hexId(id)}`)}\``;
-        throw new CommandError(`${name} runs, but is still a learner (${messageOf(error)}). Try ${retryCommand}.`);
+        throw new CommandError(
+          `${name} runs, but is still a learner (${messageOf(error)}). Try ${retryCommand}.`,
+        );
       }
     }
     await pause(RETRY_MS);

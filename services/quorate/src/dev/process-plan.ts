@@ -52,7 +52,9 @@ export function planProcesses(options: PlanOptions): ProcessPlan[] {
     const home = haveHomeMembers ? homes[index]?.memberId : undefined;
     return planGateway(options, `gateway${index + 1}`, clientUrl, home);
   });
-  const fanouts = Array.from({ length: options.fanouts }, (_, index) => planFanout(options, `fanout${index + 1}`));
+  const fanouts = Array.from({ length: options.fanouts }, (_, index) =>
+    planFanout(options, `fanout${index + 1}`),
+  );
   const agents = options.backups === undefined ? [] : [planAgent(options, options.backups)];
   return [...broker, ...nodes, ...fanouts, ...gateways, ...agents];
 }

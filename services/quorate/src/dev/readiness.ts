@@ -57,7 +57,8 @@ async function checkReady({ cluster, natsUrl, clientUrls }: ReadinessOptions): P
   for (const url of clientUrls) {
     if (listed?.includes(url) === false) throw new CommandError(`no member has made ${url} known yet`);
     const { host, port } = parseHostAndPort(url);
-    if (!(await acceptsConnections(host, port, ATTEMPT_MS))) throw new CommandError(`no gateway listens on ${url}`);
+    if (!(await acceptsConnections(host, port, ATTEMPT_MS)))
+      throw new CommandError(`no gateway listens on ${url}`);
   }
 }
 

@@ -54,7 +54,11 @@ export function newTopology(requested: RequestedTopology, randomId = randomNonZe
  *
  * @throws {CommandError} The flags ask for another name or number of members.
  */
-export function checkMatchesTopology(topology: Topology, requested: RequestedTopology, dataDir: string): void {
+export function checkMatchesTopology(
+  topology: Topology,
+  requested: RequestedTopology,
+  dataDir: string,
+): void {
   const size = currentMembers(topology).length;
   if (requested.members !== undefined && requested.members !== size) {
     throw new CommandError(

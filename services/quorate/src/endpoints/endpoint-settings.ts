@@ -39,7 +39,10 @@ export function withEtcdctlVariables(flags: EndpointFlags, env: NodeJS.ProcessEn
     env[variable] ? [[flag, env[variable]] as const] : [],
   );
   const { insecureSkipTlsVerify, ...texts } = Object.fromEntries(fromEnv);
-  const skipsVerification = parseBooleanFlag(VARIABLES.insecureSkipTlsVerify, insecureSkipTlsVerify ?? "false");
+  const skipsVerification = parseBooleanFlag(
+    VARIABLES.insecureSkipTlsVerify,
+    insecureSkipTlsVerify ?? "false",
+  );
   return { ...texts, insecureSkipTlsVerify: skipsVerification, ...flags };
 }
 

@@ -125,7 +125,11 @@ function toCallResult(
   // A stream that ends without a response is a success without content.
   if (code === 0) return { ok: true, bytes: bytes ?? EMPTY_BYTES };
   return {
-    ...failed(code, message, (UNKNOWN_OUTCOME_CODES.has(code) || gotResponse) && !wasNotSent && name !== "no-leader"),
+    ...failed(
+      code,
+      message,
+      (UNKNOWN_OUTCOME_CODES.has(code) || gotResponse) && !wasNotSent && name !== "no-leader",
+    ),
     name,
     details,
     wasNotSent,

@@ -17,7 +17,11 @@ it("a watch leaves a member without a leader, and goes on after the last notice 
       listener.ended({ code: GrpcCode.UNAVAILABLE, message: "etcdserver: no leader" });
     },
   });
-  const pool = { addresses: ["a", "b"], connection: () => Promise.resolve({ openStream }), failOver: jest.fn() };
+  const pool = {
+    addresses: ["a", "b"],
+    connection: () => Promise.resolve({ openStream }),
+    failOver: jest.fn(),
+  };
   const watch = new EndpointWatch(
     { needsLeader: true, failed: resumed.reject },
     pool as unknown as EndpointPool,

@@ -26,7 +26,10 @@ const SWITCHES: ReadonlySet<string> = new Set([
 const ON_BY_DEFAULT = "--interactive";
 
 /** Normalizes a command line in etcdctl's style to the form that Quorate's parser needs: `--endpoints X member list` becomes `member list --endpoints X`, `--prefix=true` becomes `--prefix`, and `-w=json` becomes `-w json`. */
-export function normalizeEtcdctlArgs(args: readonly string[], switches: ReadonlySet<string> = SWITCHES): string[] {
+export function normalizeEtcdctlArgs(
+  args: readonly string[],
+  switches: ReadonlySet<string> = SWITCHES,
+): string[] {
   const end = args.indexOf("--");
   const normalized = (end < 0 ? args : args.slice(0, end)).reduce<string[]>(
     (before, arg) => appendArg(before, arg, switches),
@@ -37,7 +40,12 @@ export function normalizeEtcdctlArgs(args: readonly string[], switches: Readonly
   const [name, next] = normalized.slice(flagCount);
   if (flagCount === 0 || name === undefined) return [...normalized, ...afterDashes];
   const start = flagCount + (COMMAND_GROUPS.has(name) && next?.startsWith("-") === false ? 2 : 1);
-  return [...normalized.slice(flagCount, start), ...normalized.slice(0, flagCount), ...normalized.slice(start), ...afterDashes];
+  return [
+    ...normalized.slice(flagCount, start),
+    ...normalized.slice(0, flagCount),
+    ...normalized.slice(start),
+    ...afterDashes,
+  ];
 }
 
 /** Returns how many arguments before the command are global flags and their values. Returns 0 if one of the flags isn't a global one. */

@@ -7,7 +7,10 @@ it.each([
   [[0.1, 0.4], [], "Stddev too high: 0.150000s", "FAIL"],
   [[0.01, 0.01], ["no space"], "FAIL: ERROR(no space) -> 3", "FAIL"],
 ])("check perf judges writes of %j s with the errors %j", (times, errors, line, verdict) => {
-  const lines = perfResultLines({ seconds: 1, latencies: times, errors: new Map(errors.map((text) => [text, 3])) }, 2);
+  const lines = perfResultLines(
+    { seconds: 1, latencies: times, errors: new Map(errors.map((text) => [text, 3])) },
+    2,
+  );
   expect(lines).toContain(line);
   expect(lines.at(-1)).toBe(verdict);
 });

@@ -112,7 +112,10 @@ async function write(
 }
 
 /** Returns the result lines in etcdctl's format. The last one is PASS or FAIL. */
-export function perfResultLines({ seconds, latencies, errors }: PerfMeasurement, writesPerSecond: number): string[] {
+export function perfResultLines(
+  { seconds, latencies, errors }: PerfMeasurement,
+  writesPerSecond: number,
+): string[] {
   const meanOf = (values: readonly number[]): number =>
     values.reduce((sum, value) => sum + value, 0) / (values.length || 1);
   const rate = latencies.length / seconds;

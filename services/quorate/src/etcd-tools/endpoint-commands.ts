@@ -74,7 +74,9 @@ async function printHealth(flags: MemberFlags): Promise<void> {
   const access = await accessToMembers(flags);
   const results = await Promise.all(access.addresses.map((address) => checkHealth(address, access)));
   if (format !== "simple") process.stdout.write(renderHealth(results, format));
-  else for (const health of results) process[health.error === "" ? "stdout" : "stderr"].write(healthLine(health));
+  else
+    for (const health of results)
+      process[health.error === "" ? "stdout" : "stderr"].write(healthLine(health));
   if (results.some(({ error }) => error !== "")) throw new CommandError("unhealthy cluster");
 }
 
@@ -124,7 +126,9 @@ async function printStatuses(flags: MemberFlags): Promise<void> {
 async function printHashes(flags: MemberFlags): Promise<void> {
   const { HashKVRequest, HashKVResponse } = etcdserverpb;
   const format = parseOutputFormat(flags.writeOut);
-  const request = copyBytes(HashKVRequest.encode({ revision: wholeNumber("--rev", flags.rev ?? "0") }).finish());
+  const request = copyBytes(
+    HashKVRequest.encode({ revision: wholeNumber("--rev", flags.rev ?? "0") }).finish(),
+  );
   const hashes = await callEachMember(
     flags,
     (text) => `get the hash of endpoint ${text}`,
@@ -166,5 +170,8 @@ async function callEachMember<T>(
 async function accessToMembers({ cluster, ...flags }: MemberFlags): Promise<EndpointAccess> {
   if (cluster !== true) return await resolveEndpointAccess(flags);
   const members = await withClient(flags, (client) => client.members());
-  return await resolveEndpointAccess({ ...flags, endpoints: members.flatMap(({ clientUrls }) => clientUrls).join() });
+  return await resolveEndpointAccess({
+    ...flags,
+    endpoints: members.flatMap(({ clientUrls }) => clientUrls).join(),
+  });
 }

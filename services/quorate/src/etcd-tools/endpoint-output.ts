@@ -26,7 +26,10 @@ export function healthLine({ endpoint, tookMs, error }: Health): Uint8Array {
   );
 }
 
-export function renderHealth(results: readonly Health[], format: Exclude<OutputFormat, "simple">): Uint8Array {
+export function renderHealth(
+  results: readonly Health[],
+  format: Exclude<OutputFormat, "simple">,
+): Uint8Array {
   const shown = results.map(({ endpoint, tookMs, error }) => ({
     endpoint,
     health: error === "",
@@ -105,8 +108,20 @@ export function renderStatuses(
       ]),
     );
   const rows = shown.map(({ header: { memberId }, ...status }) => [
-    ...[status.endpoint, hexId(memberId), status.version, sizeText(status.dbSize), status.leader === memberId],
-    ...[status.isLearner, status.raftTerm, status.raftIndex, status.raftAppliedIndex, status.errors.join(", ")],
+    ...[
+      status.endpoint,
+      hexId(memberId),
+      status.version,
+      sizeText(status.dbSize),
+      status.leader === memberId,
+    ],
+    ...[
+      status.isLearner,
+      status.raftTerm,
+      status.raftIndex,
+      status.raftAppliedIndex,
+      status.errors.join(", "),
+    ],
   ]);
   return renderRows(STATUS_HEAD, rows, format);
 }
@@ -130,7 +145,11 @@ export function renderHashes(
   if (format === "fields")
     return Buffer.concat(
       hashes.flatMap(({ endpoint, response }) => [
-        fieldLines([...headerFields(responseHeader(response)), ["Endpoint", endpoint], ["Hash", response.hash]]),
+        fieldLines([
+          ...headerFields(responseHeader(response)),
+          ["Endpoint", endpoint],
+          ["Hash", response.hash],
+        ]),
         textLine(""),
       ]),
     );

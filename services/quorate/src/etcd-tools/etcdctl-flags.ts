@@ -31,7 +31,11 @@ export function addEtcdctlFlags(command: Command): void {
     const option = new Option(flags, description);
     return option.env(`ETCDCTL_${option.name().toUpperCase().replaceAll("-", "_")}`);
   });
-  for (const option of [...shared, ...etcdctlOnly, ...TOLERATED_FLAGS.map((flags) => new Option(flags).hideHelp())])
+  for (const option of [
+    ...shared,
+    ...etcdctlOnly,
+    ...TOLERATED_FLAGS.map((flags) => new Option(flags).hideHelp()),
+  ])
     if (!command.options.some(({ long }) => long === option.long)) command.addOption(option);
   // The flag may be repeated.
   command.options
@@ -49,7 +53,8 @@ export async function findEndpoints(command: Command): Promise<void> {
   const explicitEndpoints = flags.endpoints ?? (process.env.ETCDCTL_ENDPOINTS || undefined);
   // A discovery domain from an environment variable doesn't override explicit addresses.
   const usesDns =
-    flags.discoverySrv && (explicitEndpoints === undefined || command.getOptionValueSource("discoverySrv") === "cli");
+    flags.discoverySrv &&
+    (explicitEndpoints === undefined || command.getOptionValueSource("discoverySrv") === "cli");
   command.setOptionValue(
     "endpoints",
     usesDns ? await discoveredEndpoints(flags) : (explicitEndpoints ?? DEFAULT_ENDPOINT),

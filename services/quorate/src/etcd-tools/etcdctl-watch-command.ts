@@ -58,7 +58,11 @@ function watchOptions(command: Command): Command {
  * @param args The positional arguments in `argv`.
  * @throws {CommandError} There is no key, or too many.
  */
-function parseWatchRequest(args: readonly string[], argv: readonly string[], flags: Flags): PrintedWatchRequest {
+function parseWatchRequest(
+  args: readonly string[],
+  argv: readonly string[],
+  flags: Flags,
+): PrintedWatchRequest {
   const { ETCDCTL_WATCH_KEY: presetKey, ETCDCTL_WATCH_RANGE_END: presetEnd } = process.env;
   const countAfterDashes = argv.includes("--") ? argv.length - argv.indexOf("--") - 1 : 0;
   const before = args.slice(0, args.length - countAfterDashes);

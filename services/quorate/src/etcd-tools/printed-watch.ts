@@ -101,7 +101,8 @@ export function responseRenderer(flags: WatchFlags): ResponseRenderer {
     const events = response.events.map(toWatchEvent);
     if (format === "fields")
       return Buffer.concat([fieldLines(headerFields(header)), ...events.map(eventFieldLines)]);
-    if (format !== "json") return Buffer.concat(events.map((event) => renderEvent(escapeResult(event), format)));
+    if (format !== "json")
+      return Buffer.concat(events.map((event) => renderEvent(escapeResult(event), format)));
     return jsonLine({
       Header: headerJson(header),
       Events: events.map(eventJson),

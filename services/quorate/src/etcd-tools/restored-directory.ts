@@ -37,7 +37,8 @@ export async function writeRestoredDirectory(
     for (const directory of [join(member, "snap"), `${wal}.tmp`]) {
       const topmost = mkdirSync(directory, { recursive: true, mode: 0o700 }) ?? directory;
       createdDirectories.push(topmost);
-      for (let created = directory; created !== dirname(topmost); created = dirname(created)) syncDirectory(dirname(created));
+      for (let created = directory; created !== dirname(topmost); created = dirname(created))
+        syncDirectory(dirname(created));
     }
     if (keepRevisions === true) {
       writeFileSync(join(member, KEEP_REVISIONS_FILE), "", { mode: 0o600 });

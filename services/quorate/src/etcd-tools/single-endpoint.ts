@@ -40,7 +40,11 @@ export async function resolveEndpointAccess(
 ): Promise<EndpointAccess> {
   const flags = { ...withEtcdctlVariables(givenFlags, process.env), ...givenFlags };
   const settings = endpointSettings(flags);
-  return { ...settings, timeoutMs: parseRequestTimeoutMs(flags), credentials: await resolveCredentials(flags, process.env) };
+  return {
+    ...settings,
+    timeoutMs: parseRequestTimeoutMs(flags),
+    credentials: await resolveCredentials(flags, process.env),
+  };
 }
 
 /** A connection for calls that concern one specific member. Unlike the client library, it never retries a call or fails over to another member. */

@@ -30,9 +30,13 @@ export function snapshotSaveCommand(): Command {
       try {
         await interruptible((signal) => save(path, { address: address!, access, hasDeadline, signal }));
       } catch (cause) {
-        throw new CommandError(`Cannot save a snapshot of ${address!.text}: ${messageOf(cause)}`, EXIT_NOT_SAVED, {
-          cause,
-        });
+        throw new CommandError(
+          `Cannot save a snapshot of ${address!.text}: ${messageOf(cause)}`,
+          EXIT_NOT_SAVED,
+          {
+            cause,
+          },
+        );
       }
       process.stdout.write(textLine(`Snapshot saved at ${path}`));
     });

@@ -30,7 +30,8 @@ export function normalizeToolArgs(argv: readonly string[], program: Command): st
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   // These switches are on by default, so they take an optional value. The parser would take a following key for that value, so `=true` is added.
   const withValue = flagsOf(command, ({ required, optional }) => optional && !required);
-  const hasValue = (position: number): boolean => position >= index && goBoolean(args[position + 1] ?? "") !== undefined;
+  const hasValue = (position: number): boolean =>
+    position >= index && goBoolean(args[position + 1] ?? "") !== undefined;
   return normalizeEtcdctlArgs(
     args.map((arg, position) =>
       position < end && withValue.has(arg) && !hasValue(position) ? `${arg}=true` : arg,

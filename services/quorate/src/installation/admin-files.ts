@@ -44,7 +44,11 @@ export class AdminFiles {
 
   get certificate(): Readonly<Record<"cacert" | "cert" | "key", string>> {
     const directory = join(this.#path, "certs", "clients", ADMINISTRATOR);
-    return { cacert: join(directory, "ca.crt"), cert: join(directory, "client.crt"), key: join(directory, "client.key") };
+    return {
+      cacert: join(directory, "ca.crt"),
+      cert: join(directory, "client.crt"),
+      key: join(directory, "client.key"),
+    };
   }
 
   get natsSecret(): string {

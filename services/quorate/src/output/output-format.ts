@@ -48,7 +48,9 @@ export function* jsonLineChunks<T>(
   jsonOf: (item: T) => Json,
 ): Generator<Uint8Array, void> {
   yield jsonLine({ ...fields, [name]: [] }).subarray(0, -"]}\n".length);
-  yield* renderInChunks(items, (item, index) => Buffer.from((index > 0 ? "," : "") + printable(jsonText(jsonOf(item)))));
+  yield* renderInChunks(items, (item, index) =>
+    Buffer.from((index > 0 ? "," : "") + printable(jsonText(jsonOf(item)))),
+  );
   yield textLine("]}");
 }
 
@@ -154,7 +156,13 @@ export function table(head: readonly string[], rows: readonly (readonly Cell[])[
     return Buffer.from(text);
   };
   const middle = body.length === 0 ? [] : [rule("├", "┼", "┤")];
-  return Buffer.concat([rule("┌", "┬", "┐"), renderRow(top!), ...middle, ...body.map(renderRow), rule("└", "┴", "┘")]);
+  return Buffer.concat([
+    rule("┌", "┬", "┐"),
+    renderRow(top!),
+    ...middle,
+    ...body.map(renderRow),
+    rule("└", "┴", "┘"),
+  ]);
 }
 
 function padded(line: string, width: number): string {

@@ -10,7 +10,9 @@ export interface CommandEnvironment {
 }
 
 /** Returns how the user calls this program, for hints that can be pasted into the shell. */
-export function commandName({ env, root }: CommandEnvironment = { env: process.env, root: programRoot() }): string {
+export function commandName(
+  { env, root }: CommandEnvironment = { env: process.env, root: programRoot() },
+): string {
   // npm sets these variables for `npx quorate` and `npm run quorate`.
   if (env.npm_command === "exec") return "npx quorate";
   // Packages don't contain this file.

@@ -22,7 +22,12 @@ import { ResponseBufferPool } from "../responses/response-buffer-pool";
 import { ReadExecutor, type ReadExecutorOptions } from "../responses/read-executor";
 import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotHandler } from "../snapshots/snapshot-handler";
-import type { EntryResponse, ApplierMessage, ApplierReport, ApplyMessage } from "../messages/applier-messages";
+import type {
+  EntryResponse,
+  ApplierMessage,
+  ApplierReport,
+  ApplyMessage,
+} from "../messages/applier-messages";
 import { internalFailure } from "../messages/node-responses";
 
 export interface ApplierOptions extends ReadExecutorOptions, PartEncoderOptions, ApplyMemoryLimits {
@@ -104,7 +109,11 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.dependencies = { ...dependencies, meters, written };
     const applied = (batch: AppliedEntries): void => this.#onBatchApplied(batch);
     const unsentResponseBytes = (): number => this.#parts.bufferedBytes;
-    this.#entries = new EntryApplier(options, { ...this.dependencies, onApplied: applied, unsentResponseBytes });
+    this.#entries = new EntryApplier(options, {
+      ...this.dependencies,
+      onApplied: applied,
+      unsentResponseBytes,
+    });
     this.#syncBatch = state.store.batch();
     const encoder = new ResponseEncoder(options);
     this.#parts = new PartEncoder(options, { state, reports, clock });
@@ -246,7 +255,9 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     // The responses go first because clients wait for them. Encoding the events for the feed may take a while.
     if (responses.length > 0 && this.#feed.hasEvents) reports.tell({ kind: "answers", responses });
     else if (responses.length > 0) pendingReports.push({ kind: "answers", responses });
-    const traces = guardTelemetry("tracing", () => revisionTraces(messages, result.outcomes, before.revision));
+    const traces = guardTelemetry("tracing", () =>
+      revisionTraces(messages, result.outcomes, before.revision),
+    );
     pushAll(pendingReports, this.#feed.encodeBatch(before, result, messages.at(-1)!.raftTerm, traces));
     const { position, condition } = stateMachine;
     this.#retainedHistory.applied(before.compactRevision, position.compactRevision);
@@ -265,7 +276,9 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     const state = { position, databaseBytes, condition, leases, effectHashes, isSyncing };
     const report = { kind: "applied", ...state } as const;
     pendingReports.push(membership === undefined ? report : { ...report, membership });
-    reports.tell(pendingReports.length === 1 ? pendingReports[0]! : { kind: "together", reports: pendingReports });
+    reports.tell(
+      pendingReports.length === 1 ? pendingReports[0]! : { kind: "together", reports: pendingReports },
+    );
     if (isSyncing) this.#sync();
   }
 

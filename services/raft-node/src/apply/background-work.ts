@@ -16,7 +16,12 @@ import type { ThreadMeters } from "../meters/thread-meters";
 import type { AppliedState } from "../disk/applied-state";
 import type { RetainedHistory } from "../watch-feed/retained-history";
 import { KeyCounter } from "./key-counter";
-import { encodeResults, internalFailure, encodeRefusalResponse, TIMED_OUT_RESULT } from "../messages/node-responses";
+import {
+  encodeResults,
+  internalFailure,
+  encodeRefusalResponse,
+  TIMED_OUT_RESULT,
+} from "../messages/node-responses";
 
 export interface BackgroundWorkOptions {
   /** The most work in one step, in rows of ordinary size. */
@@ -161,7 +166,11 @@ export class BackgroundWork {
         this.#hashQueue.push({ message: { ...message, query }, deadline });
         return this.#schedule();
       case "usage": {
-        const isAdded = this.#usage.add({ ...query, deadline, respond: (result) => this.#respond(id, result) });
+        const isAdded = this.#usage.add({
+          ...query,
+          deadline,
+          respond: (result) => this.#respond(id, result),
+        });
         return isAdded ? this.#schedule() : this.#refuse(message);
       }
       case "queues":

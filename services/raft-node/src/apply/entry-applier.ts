@@ -127,7 +127,8 @@ export class EntryApplier {
     if (toApply.length === 0) return;
     const last = toApply.at(-1)!.entries.at(-1)!.index;
     const isMarkerAhead = this.#holdMarker !== undefined && this.#holdMarker.index > this.#appliedIndex;
-    const needsSingleSteps = this.dependencies.crashDetector.isSingleStepping || (isMarkerAhead && this.#holdMarker!.index <= last);
+    const needsSingleSteps =
+      this.dependencies.crashDetector.isSingleStepping || (isMarkerAhead && this.#holdMarker!.index <= last);
     if (needsSingleSteps) return this.#applyOneByOne(toApply.flatMap(splitByEntry), undefined);
     const failure = this.#tryApplyAll(toApply);
     if (failure !== undefined) this.#applyOneByOne(failure.messages.flatMap(splitByEntry), failure.error);
@@ -163,7 +164,9 @@ export class EntryApplier {
       // After this member's report the others may have voided the entry. So the log must decide before this member tries it
       // again.
       const isReported = this.#holdMarker?.index === index && this.#decision?.index !== index;
-      const error = isReported ? undefined : (this.#checkCrashLoop(message) ?? this.#tryApplyAll([message])?.error);
+      const error = isReported
+        ? undefined
+        : (this.#checkCrashLoop(message) ?? this.#tryApplyAll([message])?.error);
       if (!isReported && error === undefined) continue;
       this.#hold(message, error);
       return this.#readAhead(messages.slice(position));
@@ -241,12 +244,15 @@ export class EntryApplier {
     const { state, onApplied: applied, clock, meters } = this.dependencies;
     const { entries, result } = batch;
     // Other members may rely on the report that this member hasn't applied the entry. Now it has, and it must not forget that, so the write is synced.
-    const includesHeldEntry = this.#holdMarker !== undefined && entries.some(({ index }) => index === this.#holdMarker!.index);
+    const includesHeldEntry =
+      this.#holdMarker !== undefined && entries.some(({ index }) => index === this.#holdMarker!.index);
     const appliedAt = clock.now();
     this.#batch.write({ sync: includesHeldEntry });
     const writtenAt = clock.now();
     meters.committed(writtenAt - appliedAt);
-    guardTelemetry("metrics", () => meters.applied(entries, result, state.stateMachine, writtenAt - startedAt));
+    guardTelemetry("metrics", () =>
+      meters.applied(entries, result, state.stateMachine, writtenAt - startedAt),
+    );
     this.#reportVoided(entries);
     applied(batch);
   }
@@ -341,7 +347,11 @@ function positionsToBlame(state: AppliedState, entry: CommittedEntry, error: Err
 function splitAfter(messages: readonly ApplyMessage[], count: number): [ApplyMessage[], ApplyMessage[]] {
   let messageIndex = 0;
   let entriesLeft = count;
-  for (; messageIndex < messages.length && messages[messageIndex]!.entries.length <= entriesLeft; messageIndex += 1)
+  for (
+    ;
+    messageIndex < messages.length && messages[messageIndex]!.entries.length <= entriesLeft;
+    messageIndex += 1
+  )
     entriesLeft -= messages[messageIndex]!.entries.length;
   if (entriesLeft === 0) return [messages.slice(0, messageIndex), messages.slice(messageIndex)];
   const splitMessage = messages[messageIndex]!;

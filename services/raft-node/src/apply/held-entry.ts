@@ -45,7 +45,9 @@ export class HeldEntry {
   get decision(): ReadonlySet<number> | undefined {
     if (this.#decisionsBeforeReport === undefined) return undefined;
     const withdrawsReport = this.report.failing.length === 0;
-    return withdrawsReport || this.#reports.rounds > this.#decisionsBeforeReport ? this.#reports.voided : undefined;
+    return withdrawsReport || this.#reports.rounds > this.#decisionsBeforeReport
+      ? this.#reports.voided
+      : undefined;
   }
 
   /** Reads the next entry of the log. The first one is the held entry itself. */

@@ -2,7 +2,10 @@ import { VirtualTime } from "@quorate/base";
 import type { ApplierMessage } from "../messages/applier-messages";
 import { APPLY_DELAY_MS, ApplyBatcher } from "./apply-batcher";
 
-function apply(index: number, { type = "command", bytes = 1, isAnswered: hasResponse = false } = {}): ApplierMessage {
+function apply(
+  index: number,
+  { type = "command", bytes = 1, isAnswered: hasResponse = false } = {},
+): ApplierMessage {
   const entries = [{ index, term: 1, type, chain: 0, data: new Uint8Array(bytes) }];
   return { kind: "apply", raftTerm: 1, entries, awaited: hasResponse ? [{ index }] : [] } as never;
 }

@@ -65,7 +65,8 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
     this.#timer = this.dependencies.clock.setTimer(delayMs, () => {
       this.#timer = undefined;
       const { length } = this.#entries;
-      if (length > 0) this.#startTimer(length * UNDER_LOAD.gapMs > delayMs ? UNDER_LOAD.delayMs : APPLY_DELAY_MS);
+      if (length > 0)
+        this.#startTimer(length * UNDER_LOAD.gapMs > delayMs ? UNDER_LOAD.delayMs : APPLY_DELAY_MS);
       this.#flush();
     });
   }

@@ -65,7 +65,8 @@ export class CommitNotices {
     const last = entries.findLast(({ type }) => type !== "command");
     if (last !== undefined) this.#urgentIndexes.set(to, last.index);
     if (entries.length > 0) return false;
-    if (commit < (this.#urgentIndexes.get(to) ?? Infinity)) return this.#averageGapMs < this.options.delayMs / 2;
+    if (commit < (this.#urgentIndexes.get(to) ?? Infinity))
+      return this.#averageGapMs < this.options.delayMs / 2;
     this.#urgentIndexes.delete(to);
     return false;
   }

@@ -232,7 +232,15 @@ export class Consensus implements ActorRef<RaftMessage> {
   }
 
   #linkPeers(): PeerLink {
-    const { transport, subjects, logger, start, onRemoved: toldRemoved, integrity, outdated } = this.dependencies;
+    const {
+      transport,
+      subjects,
+      logger,
+      start,
+      onRemoved: toldRemoved,
+      integrity,
+      outdated,
+    } = this.dependencies;
     const { raft, bootNonce, publishBytesMax, clusterVersionMax } = this.options;
     const { identity, incarnation } = start;
     const { memberId } = raft;
@@ -341,7 +349,10 @@ export function initialConfiguration({
   return membership.isBootstrapped ? membership.configuration : start.configuration;
 }
 
-function listInitialMembers({ configuration }: LogStart, members: readonly NodeMember[]): readonly ClusterMember[] {
+function listInitialMembers(
+  { configuration }: LogStart,
+  members: readonly NodeMember[],
+): readonly ClusterMember[] {
   return configuration.incoming.map((id) => {
     const { name = "", peerUrls = [] } = members.find((member) => member.id === id) ?? {};
     return { id, name, peerUrls, clientUrls: [] };

@@ -62,7 +62,11 @@ export class EntryTraces {
       for (const pair of headers?.[TRACES_HEADER]?.split(",") ?? []) {
         const [indexText, context] = pair.split("=");
         const index = Number(indexText);
-        if (!(index > this.#applied) || this.#followerSpans.has(index) || this.#followerSpans.size >= ENTRIES_MAX)
+        if (
+          !(index > this.#applied) ||
+          this.#followerSpans.has(index) ||
+          this.#followerSpans.size >= ENTRIES_MAX
+        )
           continue;
         const root = this.tracer.startSpan(
           "raft-node follow",

@@ -34,7 +34,8 @@ class PeerLatency {
     this.lastAckedRound = Math.max(this.lastAckedRound, round);
     if (this.waitingSince === undefined) return;
     const tookMs = now - this.waitingSince;
-    this.#averageMs = this.#averageMs === undefined ? tookMs : this.#averageMs + (tookMs - this.#averageMs) / 8;
+    this.#averageMs =
+      this.#averageMs === undefined ? tookMs : this.#averageMs + (tookMs - this.#averageMs) / 8;
     this.waitingSince = undefined;
   }
 }
@@ -98,7 +99,9 @@ export class HeartbeatThrottle {
     for (const message of messages) {
       if (message.kind !== "heartbeat-response") continue;
       this.#latencyOf(from).recordResponse(message.round, this.dependencies.clock.now());
-      this.#delayed.drop(({ message: delayed }) => delayed.kind === "heartbeat" && this.#hasResponse(delayed.round));
+      this.#delayed.drop(
+        ({ message: delayed }) => delayed.kind === "heartbeat" && this.#hasResponse(delayed.round),
+      );
     }
   }
 
@@ -113,7 +116,10 @@ export class HeartbeatThrottle {
   }
 
   #hasResponse(round: number): boolean {
-    return this.#otherVoters.filter((member) => this.#latencyOf(member).lastAckedRound >= round).length >= this.#acksNeeded;
+    return (
+      this.#otherVoters.filter((member) => this.#latencyOf(member).lastAckedRound >= round).length >=
+      this.#acksNeeded
+    );
   }
 
   #latencyOf(member: MemberId): PeerLatency {

@@ -122,7 +122,9 @@ export class LeaderNotices {
   }
 
   #isMember(id: bigint): boolean {
-    return this.#appliedMembers === undefined ? this.#members.has(id) : this.#appliedMembers.some((member) => member.id === id);
+    return this.#appliedMembers === undefined
+      ? this.#members.has(id)
+      : this.#appliedMembers.some((member) => member.id === id);
   }
 
   #receiveNotice(payload: Uint8Array): void {

@@ -76,7 +76,8 @@ export class MembershipChanges {
       ...NO_REQUESTER,
       respond: (bytes) => {
         const response = decodeNodeResponse(bytes);
-        if (response.kind === "refused" || response.results.some(({ ok }) => !ok)) this.#proposedPreparation = undefined;
+        if (response.kind === "refused" || response.results.some(({ ok }) => !ok))
+          this.#proposedPreparation = undefined;
       },
     });
   }
@@ -84,7 +85,8 @@ export class MembershipChanges {
   #dueChange(): MembershipChange | undefined {
     const { isBootstrapped: founded, clusterVersion, jumpAbove } = this.#membership;
     const { revision, wallClock } = this.dependencies;
-    if (!founded) return { kind: "found", clusterId: this.options.clusterId, members: this.options.initialMembers };
+    if (!founded)
+      return { kind: "found", clusterId: this.options.clusterId, members: this.options.initialMembers };
     if (jumpAbove !== undefined)
       return { kind: "jump", revision: revisionAfterFailover(Math.max(revision(), jumpAbove), wallClock()) };
     return isOldVersion(clusterVersion) ? { kind: "raise-version", version: CLUSTER_VERSION_MIN } : undefined;
@@ -122,11 +124,14 @@ export class MembershipChanges {
       if (isOldVersion(this.#membership.clusterVersion) || hasPendingRevisionJump(this.#membership))
         return requester.respond(encodeRefusalResponse("configuration-pending", view));
       // A member that lags behind repeats this request. One more entry each time could keep it behind for ever.
-      if (change.kind === "publish" && isPublished(change, this.#membership)) return requester.respond(SUCCESS_RESPONSE);
+      if (change.kind === "publish" && isPublished(change, this.#membership))
+        return requester.respond(SUCCESS_RESPONSE);
       const { members } = this.#membership;
       const started = members.filter(({ clientUrls }) => clientUrls.length > 0).map(({ id }) => id);
       const unnamed = members.filter(({ name }) => name === "").map(({ id }) => id);
-      const refusalReason = skipHealthCheck ? undefined : checkReconfiguration(change, status, started, unnamed);
+      const refusalReason = skipHealthCheck
+        ? undefined
+        : checkReconfiguration(change, status, started, unnamed);
       if (refusalReason !== undefined) return requester.respond(encodeFailure(refusalReason));
     }
     this.#propose(order.request, status.term, requester);

@@ -149,7 +149,13 @@ export class PeerLink {
       for (const part of split(messages, this.options.publishBytesMax)) {
         // With each heartbeat response the leader learns the effect hash of a follower's state.
         const hasHeartbeatResponse = part.some(({ kind }) => kind === "heartbeat-response");
-        if (!this.#publish(to, part, hasHeartbeatResponse ? this.dependencies.integrity.currentReport() : undefined))
+        if (
+          !this.#publish(
+            to,
+            part,
+            hasHeartbeatResponse ? this.dependencies.integrity.currentReport() : undefined,
+          )
+        )
           this.dependencies.raft.tell({ kind: "unreachable", member: to });
       }
     }
@@ -164,7 +170,12 @@ export class PeerLink {
     return subject;
   }
 
-  #publish(to: MemberId, messages: readonly Message[], integrity?: IntegrityMessage, receiverStatus?: ReceiverStatus): boolean {
+  #publish(
+    to: MemberId,
+    messages: readonly Message[],
+    integrity?: IntegrityMessage,
+    receiverStatus?: ReceiverStatus,
+  ): boolean {
     const headers = this.dependencies.traces?.headersFor(messages);
     const envelope = this.#encodeEnvelope(to, messages, integrity, receiverStatus);
     const isSent = this.dependencies.transport.publish(this.#subjectTo(to), envelope, headers && { headers });
@@ -220,7 +231,8 @@ export class PeerLink {
     if (envelope.receiverRemoved === true) return this.dependencies.onRemoved(from);
     // A removed member that missed its removal looks for a leader. It must not disturb the cluster, and gets the reason why
     // it finds none. Its other messages may still be useful, such as the last appends of a leader that removed itself.
-    const seeksLeader = messages.length === 0 || messages.some(({ kind }) => LEADER_SEARCH_KINDS.includes(kind));
+    const seeksLeader =
+      messages.length === 0 || messages.some(({ kind }) => LEADER_SEARCH_KINDS.includes(kind));
     if (seeksLeader && this.#removed.has(from)) {
       this.#publish(from, [], undefined, { receiverRemoved: true });
       return;

@@ -269,7 +269,10 @@ export class RaftActor implements Actor<RaftMessage> {
 
   #propose(message: Extract<RaftMessage, { kind: "propose" }>): void {
     const { requester, expectedTerm, data, passesBacklog } = message;
-    if (passesBacklog !== true && this.#lastIndexSentToApplier - this.#position.index > this.options.applyBacklogMax) {
+    if (
+      passesBacklog !== true &&
+      this.#lastIndexSentToApplier - this.#position.index > this.options.applyBacklogMax
+    ) {
       requester.span?.end("overloaded");
       return requester.respond(encodeRefusalResponse("overloaded", this.#leadership));
     }

@@ -8,7 +8,13 @@
  */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { KNOWN_TARGET, parseBackupMemoryQuery, S3_FILES, type KnownTarget, type S3Files } from "@quorate/backup";
+import {
+  KNOWN_TARGET,
+  parseBackupMemoryQuery,
+  S3_FILES,
+  type KnownTarget,
+  type S3Files,
+} from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/files";
 import { SOURCES_FILE } from "@quorate/member-directory";
@@ -87,7 +93,9 @@ export function withReport(
   const previous = known.find((backups) => backups.agent === active.name && backups.target === target);
   const revision = isConfirmed ? last.revision : Math.max(previous?.revision ?? 0, last?.revision ?? 0);
   const history = revision === last?.revision ? report.histories?.own : previous?.history;
-  const others = known.filter((backups) => backups !== previous && !(isConfirmed && (backups.revision ?? 0) <= revision));
+  const others = known.filter(
+    (backups) => backups !== previous && !(isConfirmed && (backups.revision ?? 0) <= revision),
+  );
   const latest = {
     agent: active.name,
     target,
@@ -179,8 +187,10 @@ export class SourcesFile implements AsyncDisposable {
   #saveIfDue(): void {
     const sources = this.#sources;
     const now = this.clock.now();
-    const comparedPart = now - this.#savedAt < SAVE_REVISION_MS ? withoutRevisions : (all: KnownSources): unknown => all;
-    if (this.#saving !== undefined || isDeepStrictEqual(comparedPart(sources), comparedPart(this.#saved))) return;
+    const comparedPart =
+      now - this.#savedAt < SAVE_REVISION_MS ? withoutRevisions : (all: KnownSources): unknown => all;
+    if (this.#saving !== undefined || isDeepStrictEqual(comparedPart(sources), comparedPart(this.#saved)))
+      return;
     this.#savedAt = now;
     this.#saving = replaceFileAsync(
       join(this.options.directory, SOURCES_FILE),

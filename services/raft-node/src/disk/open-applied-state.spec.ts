@@ -13,7 +13,10 @@ describe("the block cache for large values", () => {
   ] as const)(
     "has a bound of $mib MiB if the $source sets the memory limit, and the quota is $quotaGib GiB",
     ({ source, quotaGib, mib }) => {
-      const { store } = computeStateMemory(memoryBudget(undefined, { bytes: 12 * GIB, source }), quotaGib * GIB);
+      const { store } = computeStateMemory(
+        memoryBudget(undefined, { bytes: 12 * GIB, source }),
+        quotaGib * GIB,
+      );
       expect(store.columnCacheBytesMax).toEqual({ event: mib * MIB });
     },
   );

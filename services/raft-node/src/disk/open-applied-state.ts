@@ -49,7 +49,11 @@ export function computeStateMemory(budget: MemoryBudget, quotaBytes: number): St
 export async function openAppliedState(
   directory: string,
   compacted: LogIndex,
-  { readLock: share, store, rows }: Pick<RocksSnapshotStorageOptions<StateColumn>, "readLock"> & Partial<StateMemory> = {},
+  {
+    readLock: share,
+    store,
+    rows,
+  }: Pick<RocksSnapshotStorageOptions<StateColumn>, "readLock"> & Partial<StateMemory> = {},
 ): Promise<AppliedState> {
   const storage = await RocksSnapshotStorage.open<StateColumn>({
     directory,

@@ -46,7 +46,8 @@ export class QueueCensus {
     }
     const last = Math.min(NAME_BYTES_MAX, key.length - SEGMENT_BYTES - ID_DIGITS);
     for (let offset = 1; offset <= last; offset += 1) {
-      if (key[offset] !== SLASH || key[offset + SEGMENT_BYTES - 1] !== SLASH || !isJobAt(key, offset)) continue;
+      if (key[offset] !== SLASH || key[offset + SEGMENT_BYTES - 1] !== SLASH || !isJobAt(key, offset))
+        continue;
       this.#lastJobPrefix = copyBytes(key.subarray(0, offset + SEGMENT_BYTES));
       const name = binaryString(key.subarray(0, offset));
       if (this.#names.size < QUEUES_MAX) this.#names.add(name);
@@ -144,7 +145,9 @@ function countQueue(name: string, store: Pick<StateMachine, "inspect">): Counted
   const abandoned = waiting > 0 && ready.length + running === 0 ? read("jobs", HEAD_JOBS).kvs : [];
   const takenAt = abandoned.length === 0 ? undefined : maxOf(abandoned.map(({ modRevision }) => modRevision));
   const timeOffset = `${name}/delayed/`.length;
-  const [due] = delayed.kvs.map(({ key }) => Number(decodeUtf8(key.subarray(timeOffset, timeOffset + ID_DIGITS))));
+  const [due] = delayed.kvs.map(({ key }) =>
+    Number(decodeUtf8(key.subarray(timeOffset, timeOffset + ID_DIGITS))),
+  );
   return {
     name: keyText(binaryStringToBytes(name)),
     waiting,

@@ -68,7 +68,8 @@ export interface SurveyReport extends ClusterScoped {
   readonly founders?: readonly bigint[] | undefined;
 }
 
-export type HealMessage = HealRequest | AdmissionVerdict | Survey | SurveyReport | (PlacementAnnouncement & ClusterScoped);
+export type HealMessage =
+  HealRequest | AdmissionVerdict | Survey | SurveyReport | (PlacementAnnouncement & ClusterScoped);
 
 const ID_FIELDS = ["id", "clusterId", "formerId"];
 const ID_LIST_FIELDS = ["about", "answering", "founders"];
@@ -102,7 +103,9 @@ function isComplete(message: HealMessage): boolean {
       const areAllStrings = [[name], peerUrls, clientUrls].every((list) =>
         list.every((text) => typeof text === "string"),
       );
-      return id > 0n && name !== "" && areAllStrings && REQUESTED_ROLES.includes(wish) && clusterVersionMax > 0;
+      return (
+        id > 0n && name !== "" && areAllStrings && REQUESTED_ROLES.includes(wish) && clusterVersionMax > 0
+      );
     }
     case "check":
     case "leave":

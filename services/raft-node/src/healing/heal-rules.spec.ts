@@ -1,8 +1,19 @@
 import type { AdmissionRefusal } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
-import { changeMembership, EMPTY_MEMBERSHIP, type Membership, type MembershipChange } from "@quorate/state-machine";
+import {
+  changeMembership,
+  EMPTY_MEMBERSHIP,
+  type Membership,
+  type MembershipChange,
+} from "@quorate/state-machine";
 import type { Applicant } from "./heal-messages";
-import { evaluateHealRequest, nextHealStep, type MemberHealth, type HealInput, type HealStep } from "./heal-rules";
+import {
+  evaluateHealRequest,
+  nextHealStep,
+  type MemberHealth,
+  type HealInput,
+  type HealStep,
+} from "./heal-rules";
 
 const NOW = 1_000_000_000;
 const HOUR_MS = 3_600_000;
@@ -99,7 +110,11 @@ describe("a member that comes back without data", () => {
     [{ term: 4, index: 12 }, true],
   ])("learns in a trial whether the leader lacks its committed entry %o", (committed, lacksEntry) => {
     const { copy } = seen(three);
-    const situation = seen(three, { 3: GONE }, { copy: { ...copy, lacksEntry: ({ index }) => index === 15 } });
+    const situation = seen(
+      three,
+      { 3: GONE },
+      { copy: { ...copy, lacksEntry: ({ index }) => index === 15 } },
+    );
     expect(asks(situation, { committed }, true)).toEqual({
       kind: "granted",
       clusterId: three.clusterId,
@@ -277,7 +292,9 @@ describe("a machine with a new name", () => {
   });
 
   it("replaces a voter elsewhere after the set time, before a spare does, and that voter comes back as a spare", () => {
-    expect(nextHealStep(seen(waiting, { 3: silent(59_999) }))).toEqual(verdict("wait", "m4 (d) takes its place"));
+    expect(nextHealStep(seen(waiting, { 3: silent(59_999) }))).toEqual(
+      verdict("wait", "m4 (d) takes its place"),
+    );
     const late = { 3: silent(60_000) };
     expect(votersAfter(applied(withSpare, asks(seen(withSpare, late), m4)), late)).toEqual([1n, 2n, 13n]);
     const replaced = applied(waiting, nextHealStep(seen(waiting, late)), LEAVE_JOINT);
@@ -356,7 +373,9 @@ describe("a member that leaves", () => {
     const request = { kind: "leave", id: idOf(3), ifSilent: true } as const;
     expect(evaluateHealRequest(request, seen(three))).toEqual(verdict("wait", "once it is silent"));
     expect(evaluateHealRequest(request, seen(three, { 3: silent(2999) })).kind).toBe("wait");
-    expect(evaluateHealRequest(request, seen(three, { 3: GONE }))).toMatchObject({ change: { kind: "leave" } });
+    expect(evaluateHealRequest(request, seen(three, { 3: GONE }))).toMatchObject({
+      change: { kind: "leave" },
+    });
   });
 
   it("gets two minutes to start if it was just admitted", () => {

@@ -21,7 +21,12 @@
  * the replicated membership, not in the leader's memory. So a new leader continues it, and only starts the waiting times again.
  */
 import { hexId } from "@quorate/base";
-import { admissionRefusalText, memberLabel, type AdmissionRefusal, type AdmissionVerdict } from "@quorate/lifecycle";
+import {
+  admissionRefusalText,
+  memberLabel,
+  type AdmissionRefusal,
+  type AdmissionVerdict,
+} from "@quorate/lifecycle";
 import { compareCopies, type Copy } from "@quorate/lineage";
 import { couldBeQuorum, isMajority, isStandby, standbySitesOf } from "@quorate/quorum";
 import { isJoint, type MemberId } from "@quorate/raft";
@@ -118,7 +123,8 @@ export function evaluateHealRequest(request: HealRequest, situation: HealInput):
 function withListedPeerUrls(applicant: Applicant, situation: HealInput): Applicant {
   const last = findLastMovedMember(applicant.peerUrls, situation);
   const sameNameMember = situation.membership.members.find(({ name }) => name === applicant.name);
-  const isSwap = last !== undefined && sameNameMember !== undefined && overlap(last.runsAt, sameNameMember.peerUrls);
+  const isSwap =
+    last !== undefined && sameNameMember !== undefined && overlap(last.runsAt, sameNameMember.peerUrls);
   return isSwap ? { ...applicant, peerUrls: sameNameMember.peerUrls } : applicant;
 }
 
@@ -167,7 +173,11 @@ export function immediateVerdict(request: HealRequest, membership: Membership): 
   if (isMember(id)) return granted(membership);
   if (removed.includes(id)) return expired(id);
   if (clusterVersionMax < membership.clusterVersion) return refused({ kind: "build-too-old" });
-  if (formerId !== undefined && removed.includes(formerId) && !departures.some((departure) => departure.id === formerId))
+  if (
+    formerId !== undefined &&
+    removed.includes(formerId) &&
+    !departures.some((departure) => departure.id === formerId)
+  )
     return refused({ kind: "removed-by-person", id: formerId });
   return undefined;
 }
@@ -200,29 +210,37 @@ function evaluateApplicant(applicant: Applicant, situation: HealInput): Admissio
     formerMembers.find((member) => !isLearner(membership, member.id)) ??
     formerMembers[0];
   const role =
-    former === undefined ? roleForNewcomer(applicant, situation) : inheritedRole(former, applicant, membership);
+    former === undefined
+      ? roleForNewcomer(applicant, situation)
+      : inheritedRole(former, applicant, membership);
   if ("kind" in role) return refused(role);
   if (former === undefined && limits.admitsNoOthers === true) return refused({ kind: "needs-auto-heal" });
   for (const member of formerMembers) {
     const { unresponsiveMs, stableMs } = healthOf(member.id);
     // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the applicant waited instead, it would replace that member as soon as the member restarts.
     const isRunningSteadily = stableMs >= limits.lostAfterMs;
-    if (isRunningSteadily && hasOtherName(member, name)) return refused(urlConflictRefusal(member, situation));
+    if (isRunningSteadily && hasOtherName(member, name))
+      return refused(urlConflictRefusal(member, situation));
     if (isRunningSteadily && member.peerUrls.join() !== peerUrls.join())
       return refused({ kind: "name-taken", holder: member, peerUrls: member.peerUrls });
     if (unresponsiveMs === undefined)
       return wait(
         `${memberLabel(member)} still answers, so it is not replaced. Two processes may have the same name or peer URL`,
       );
-    if (unresponsiveMs < limits.lostAfterMs) return wait(`the members make sure that ${memberLabel(member)} is gone`);
+    if (unresponsiveMs < limits.lostAfterMs)
+      return wait(`the members make sure that ${memberLabel(member)} is gone`);
   }
-  const blocker = findBlocker(situation) ?? (former && checkReplacementRate(former, ["lost", "silent"], situation));
+  const blocker =
+    findBlocker(situation) ?? (former && checkReplacementRate(former, ["lost", "silent"], situation));
   if (blocker !== undefined) return blocker;
   const joiningMember = membership.members.find(
     (other) => other.standing === "joining" && healthOf(other.id).unresponsiveMs === undefined,
   );
   // A learner whose voter answers again makes no progress, and must not hold up the others.
-  if (joiningMember !== undefined && (joiningMember.replaces === undefined || !isResponsive(joiningMember.replaces, situation)))
+  if (
+    joiningMember !== undefined &&
+    (joiningMember.replaces === undefined || !isResponsive(joiningMember.replaces, situation))
+  )
     return wait(`one member joins at a time, and ${memberLabel(joiningMember)} is not a voter yet`);
   const member = { id, name, peerUrls, clientUrls, ...role };
   return {
@@ -270,7 +288,9 @@ function findFormerMembers(applicant: Applicant, situation: HealInput): ClusterM
     sameNameMembers.every((member) => urlOwners.includes(member));
   if (otherNamedOwner !== undefined && !mayTakeOver) return urlConflictRefusal(otherNamedOwner, situation);
   const formerMembers = urlOwners.length > 0 ? urlOwners : sameNameMembers;
-  const unreplacedMembers = formerMembers.filter(({ replaces }) => !formerMembers.some(({ id }) => id === replaces));
+  const unreplacedMembers = formerMembers.filter(
+    ({ replaces }) => !formerMembers.some(({ id }) => id === replaces),
+  );
   if (unreplacedMembers.length <= 1) return formerMembers;
   const other = unreplacedMembers.find((member) => member.name !== name);
   if (other !== undefined) return urlConflictRefusal(other, situation);
@@ -335,12 +355,16 @@ function findSuspectedVoter(situation: HealInput): MemberId | undefined {
   return membership.configuration.incoming
     .filter((voter) => !healthOf(voter).isHealthy)
     .filter(
-      (voter) => !membership.members.some(({ id, replaces }) => replaces === voter && isResponsive(id, situation)),
+      (voter) =>
+        !membership.members.some(({ id, replaces }) => replaces === voter && isResponsive(id, situation)),
     )
     .sort((a, b) => (healthOf(b).unresponsiveMs ?? -1) - (healthOf(a).unresponsiveMs ?? -1))[0];
 }
 
-function evaluateJoiningLearner(learner: ClusterMember, situation: HealInput): HealStep | WaitVerdict | undefined {
+function evaluateJoiningLearner(
+  learner: ClusterMember,
+  situation: HealInput,
+): HealStep | WaitVerdict | undefined {
   const { membership, healthOf, limits } = situation;
   const replaced = membership.members.find(({ id }) => id === learner.replaces);
   const isSpare = learner.standing === "spare";
@@ -374,7 +398,8 @@ function evaluateInterimVoter(situation: HealInput): HealStep | undefined {
   const source = members.find(({ id }) => id === interimVoter && configuration.incoming.includes(id));
   const voters = configuration.incoming.filter((id) => id !== interimVoter);
   const isWaiting = members.some((member) => isJoining(member) && isResponsive(member.id, situation));
-  if (source === undefined || isWaiting || checkHealthyMajority(voters, situation) !== undefined) return undefined;
+  if (source === undefined || isWaiting || checkHealthyMajority(voters, situation) !== undefined)
+    return undefined;
   const text = `${memberLabel(source)} has passed its data on to the voting site, and becomes a standby`;
   return { kind: "step", change: { kind: "switch", voters }, text };
 }
@@ -390,7 +415,8 @@ function evaluateVoter(voter: ClusterMember, situation: HealInput): HealStep | W
     successors.length > 0
       ? successors
       : membership.members.filter(
-          (member) => member.standing === "spare" && !isJoining(member) && !isAtStandbySite(member, situation),
+          (member) =>
+            member.standing === "spare" && !isJoining(member) && !isAtStandbySite(member, situation),
         );
   if (spares.length === 0 || isSuccessorJoining || isResponsive(voter.id, situation)) return undefined;
   const replacementLabel = successors.map(memberLabel)[0] ?? "A spare";
@@ -420,7 +446,9 @@ function isAtStandbySite({ site }: ClusterMember, situation: HealInput): boolean
   const { members, configuration } = situation.membership;
   // A standby that has just returned under a new id has not published its site yet, and may be the only one of this site.
   const membersWithSites = members.map((member) =>
-    member.clusterVersionMax === undefined && isStandby(member) && !isUnresponsiveFor(member.id, STARTUP_GRACE_MS, situation)
+    member.clusterVersionMax === undefined &&
+    isStandby(member) &&
+    !isUnresponsiveFor(member.id, STARTUP_GRACE_MS, situation)
       ? { site, ...member }
       : member,
   );
@@ -438,7 +466,8 @@ function sortSparesBySite(
     const site = siteOf?.(id);
     if (site === undefined) return 1;
     if (site === siteOf?.(voter.id)) return 0;
-    const isNeeded = (other: MemberId): boolean => siteOf?.(other) === site && !isResponsive(other, situation);
+    const isNeeded = (other: MemberId): boolean =>
+      siteOf?.(other) === site && !isResponsive(other, situation);
     return membership.configuration.incoming.some(isNeeded) ? 2 : 1;
   };
   return spares.toSorted((a, b) => rank(a) - rank(b));
@@ -488,7 +517,10 @@ function checkReplacementRate(
 ): WaitVerdict | undefined {
   // An earlier leader's clock may have been far ahead.
   const recent = (membership.departures ?? []).filter(
-    (departure) => departure.name === name && countedReasons.includes(departure.why) && Math.abs(now - departure.at) < HOUR_MS,
+    (departure) =>
+      departure.name === name &&
+      countedReasons.includes(departure.why) &&
+      Math.abs(now - departure.at) < HOUR_MS,
   );
   if (recent.length < limits.replacementsPerHourMax) return undefined;
   const until = new Date(recent.at(-limits.replacementsPerHourMax)!.at + HOUR_MS).toISOString();

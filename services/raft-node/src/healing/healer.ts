@@ -31,7 +31,10 @@ import {
 } from "./heal-rules";
 import { HealthTracker, LogStalls, type MemberObservation } from "./health-tracker";
 
-export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "replacementsPerHourMax" | "admitsNoOthers"> {
+export interface HealerOptions extends Pick<
+  HealLimits,
+  "spareAfterMs" | "replacementsPerHourMax" | "admitsNoOthers"
+> {
   readonly memberId: MemberId;
   readonly clusterIdentity: ClusterIdentity;
   readonly incarnation: number;
@@ -105,7 +108,12 @@ export class Healer {
     private readonly options: HealerOptions,
     private readonly dependencies: HealerDependencies,
   ) {
-    const { spareAfterMs, replacementsPerHourMax: perHourMax, admitsNoOthers = false, electionTimeoutMs } = options;
+    const {
+      spareAfterMs,
+      replacementsPerHourMax: perHourMax,
+      admitsNoOthers = false,
+      electionTimeoutMs,
+    } = options;
     const lostAfterMs = LOST_AFTER_ELECTION_TIMEOUTS * electionTimeoutMs;
     this.#limits = {
       spareAfterMs,
@@ -159,7 +167,12 @@ export class Healer {
 
   open(): void {
     const protocol = ["healing", decodeHealMessage] as const;
-    this.#subscription = serveBootstrapSubject(this.dependencies, this.options.memberId, protocol, this.#receive);
+    this.#subscription = serveBootstrapSubject(
+      this.dependencies,
+      this.options.memberId,
+      protocol,
+      this.#receive,
+    );
   }
 
   close(): void {
@@ -212,7 +225,9 @@ export class Healer {
     const isVoterSuspected = peers.some(
       ({ member, active }) =>
         configuration.incoming.includes(member) &&
-        (!active || this.#stalls.isStalled(member) || this.#health.healthOf(member).unresponsiveMs !== undefined),
+        (!active ||
+          this.#stalls.isStalled(member) ||
+          this.#health.healthOf(member).unresponsiveMs !== undefined),
     );
     // Unresponsiveness is measured only while surveys run. So they begin before a new machine asks to replace the voter.
     return isVoterSuspected && (hasSpare || this.#limits.admitsNoOthers !== true);
@@ -252,7 +267,10 @@ export class Healer {
   }
 
   #hasRecentRequest(): boolean {
-    return this.#requests.length > 0 || this.dependencies.clock.now() - this.#lastRequestAt < SURVEY_AFTER_REQUEST_MS;
+    return (
+      this.#requests.length > 0 ||
+      this.dependencies.clock.now() - this.#lastRequestAt < SURVEY_AFTER_REQUEST_MS
+    );
   }
 
   #isOfThisCluster({ history: clusterIdentity }: ClusterScoped): boolean {
@@ -317,13 +335,17 @@ export class Healer {
     this.#isSurveying = true;
     const reports = await Promise.all(
       members.map((id) =>
-        inactive.includes(id) ? this.#requestReport(id, [], INACTIVE_SURVEY_TIMEOUT_MS) : this.#requestReport(id, inactive, ACTIVE_SURVEY_TIMEOUT_MS),
+        inactive.includes(id)
+          ? this.#requestReport(id, [], INACTIVE_SURVEY_TIMEOUT_MS)
+          : this.#requestReport(id, inactive, ACTIVE_SURVEY_TIMEOUT_MS),
       ),
     );
     this.#isSurveying = false;
     const status = this.#statusIfLeader();
     if (status?.term !== term) return;
-    const observations = members.map((id, index) => this.#observe(id, reports[index], !inactive.includes(id), status));
+    const observations = members.map((id, index) =>
+      this.#observe(id, reports[index], !inactive.includes(id), status),
+    );
     this.#health.recordSurvey({ observations, beganAt, endedAt: clock.now(), applied });
     if (!this.#isProposing && membership === this.#membership) this.#decide();
     if (!this.#isProposing) this.#transferLeadershipIfDue(status);
@@ -353,7 +375,11 @@ export class Healer {
     const { view, lacks } = this.dependencies;
     const situation: HealInput = {
       membership: this.#membership,
-      copy: { lineage: { ...this.options.clusterIdentity, ancestors: [] }, last: view().raft.last, lacksEntry: lacks },
+      copy: {
+        lineage: { ...this.options.clusterIdentity, ancestors: [] },
+        last: view().raft.last,
+        lacksEntry: lacks,
+      },
       healthOf: (member) => this.#health.healthOf(member),
       siteOf: (member) => this.#placements.siteOf(member),
       isDisputed: this.#hasCorruptAlarm(0n),

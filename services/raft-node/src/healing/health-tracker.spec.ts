@@ -16,7 +16,10 @@ const REPORT: SurveyReport = {
 const WELL = { report: REPORT, isActive: true, isConsistent: true };
 const QUIET = { report: undefined, isActive: false };
 
-type Round = Partial<MemberObservation> & { readonly responding?: readonly MemberId[]; readonly pauseMs?: number };
+type Round = Partial<MemberObservation> & {
+  readonly responding?: readonly MemberId[];
+  readonly pauseMs?: number;
+};
 
 /** Returns the health after surveys that are a second apart. */
 function after(...rounds: readonly Round[]) {
@@ -35,7 +38,11 @@ function after(...rounds: readonly Round[]) {
 
 describe("the health of a member", () => {
   it("counts silence from the first survey in which nobody heard it", () => {
-    expect(after({}, QUIET, QUIET, QUIET)).toMatchObject({ isHealthy: false, unresponsiveMs: 2000, stableMs: 0 });
+    expect(after({}, QUIET, QUIET, QUIET)).toMatchObject({
+      isHealthy: false,
+      unresponsiveMs: 2000,
+      stableMs: 0,
+    });
   });
 
   it.each<readonly [string, Round]>([

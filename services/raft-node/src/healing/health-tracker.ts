@@ -47,7 +47,9 @@ export class HealthTracker {
   recordSurvey(survey: SurveyResult): void {
     const { observations, beganAt, endedAt } = survey;
     const last =
-      this.#lastSurvey !== undefined && beganAt - this.#lastSurvey.endedAt <= this.gapMsMax ? this.#lastSurvey : undefined;
+      this.#lastSurvey !== undefined && beganAt - this.#lastSurvey.endedAt <= this.gapMsMax
+        ? this.#lastSurvey
+        : undefined;
     const reachedByPeers = new Set(observations.flatMap(({ report }) => report?.answering ?? []));
     const histories = observations.map(({ member, report, isActive, isStalled, isConsistent }) => {
       const before = last && this.#histories.get(member);
@@ -63,7 +65,8 @@ export class HealthTracker {
       const stableSince = keepsUp ? ((isSameStart ? before?.stableSince : undefined) ?? endedAt) : undefined;
       const health = {
         isHealthy,
-        unresponsiveMs: unresponsiveSince === undefined ? undefined : Math.max(0, beganAt - unresponsiveSince),
+        unresponsiveMs:
+          unresponsiveSince === undefined ? undefined : Math.max(0, beganAt - unresponsiveSince),
         stableMs: Math.max(0, beganAt - (stableSince ?? beganAt)),
         ...(report?.peerUrls && { peerUrls: report.peerUrls }),
         ...(report && { leaderPriority: report.leaderPriority }),

@@ -77,7 +77,12 @@ export async function queryRunHistory(
 ): Promise<QueryResponses["runHistory"]> {
   const responses = await Promise.all(
     asked.map((member) =>
-      sendHealMessage(member, { kind: "survey", history: clusterIdentity, about: [] }, RESPONSE_TIMEOUT_MS, access),
+      sendHealMessage(
+        member,
+        { kind: "survey", history: clusterIdentity, about: [] },
+        RESPONSE_TIMEOUT_MS,
+        access,
+      ),
     ),
   );
   return runHistoryFromReports(
@@ -112,7 +117,11 @@ export function sendHealMessage(
 }
 
 /** Returns the leader notices of the members on these brokers. It waits for all of them, because the quickest one may have lost its leader. */
-export async function collectNotices({ transport, subjects, clock }: PeerAccess): Promise<PeerLeaderNotice[]> {
+export async function collectNotices({
+  transport,
+  subjects,
+  clock,
+}: PeerAccess): Promise<PeerLeaderNotice[]> {
   const notices = new Map<string, PeerLeaderNotice>();
   const onNotice = ({ payload }: { readonly payload: Uint8Array }): void => {
     const notice = payload.length === 0 ? undefined : tryDecode(decodeLeaderNotice, payload);

@@ -22,5 +22,8 @@ export function judgeHashes(voters: readonly MemberId[], hashes: ReadonlyMap<Mem
   }
   const majorityHash = [...votes].find(([, count]) => isMajority(count, voters.length))?.[0];
   if (majorityHash === undefined) return { kind: "undecided" };
-  return { kind: "minority", members: [...hashes.keys()].filter((member) => hashes.get(member) !== majorityHash) };
+  return {
+    kind: "minority",
+    members: [...hashes.keys()].filter((member) => hashes.get(member) !== majorityHash),
+  };
 }

@@ -42,7 +42,9 @@ describe("LeaseKeeper", () => {
     bench.confirm(11);
     bench.isAuthEnabled = true;
     bench.apply();
-    expect(seen.response).toMatchObject({ results: [{ failure: { code: "user-name-empty" } }, { ok: true }] });
+    expect(seen.response).toMatchObject({
+      results: [{ failure: { code: "user-name-empty" } }, { ok: true }],
+    });
   });
 
   it("refuses queries without a quorum, and all queries while another member leads", () => {

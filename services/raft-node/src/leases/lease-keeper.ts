@@ -405,7 +405,10 @@ export class LeaseKeeper {
       case "ended": {
         this.#lessor.end(id);
         this.#expiring.delete(id);
-        const waiters = [...(this.#lateRenewals.get(id) ?? []), ...(this.#checkpointResets.get(id)?.waiters ?? [])];
+        const waiters = [
+          ...(this.#lateRenewals.get(id) ?? []),
+          ...(this.#checkpointResets.get(id)?.waiters ?? []),
+        ];
         this.#lateRenewals.delete(id);
         this.#checkpointResets.delete(id);
         for (const waiter of waiters) this.#settleRenewal(waiter, id, 0);

@@ -17,7 +17,10 @@ export class LeaseLimit {
 
   constructor(
     private readonly options: LeaseLimitOptions,
-    private readonly dependencies: { readonly logger: Logger; readonly notifyGateways: (isFull: boolean) => void },
+    private readonly dependencies: {
+      readonly logger: Logger;
+      readonly notifyGateways: (isFull: boolean) => void;
+    },
   ) {}
 
   /** Called at each tick of the lessor. Gateways forget a notice that isn't repeated, so a lost one does no lasting harm. */

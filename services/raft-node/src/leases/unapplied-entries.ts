@@ -25,7 +25,8 @@ export class UnappliedEntries {
 
   applied(index: number): void {
     this.#appliedIndex = index;
-    while (this.#undecoded.size > 0 && this.#undecoded.peek()!.at(-1)!.index <= index) this.#undecoded.shift();
+    while (this.#undecoded.size > 0 && this.#undecoded.peek()!.at(-1)!.index <= index)
+      this.#undecoded.shift();
     if (this.#revokedAt.size === 0) return;
     for (const [id, revokedAt] of this.#revokedAt) if (revokedAt <= index) this.#revokedAt.delete(id);
   }

@@ -11,7 +11,8 @@ const RESPONSES: InitialMemberResponse[] = [
 
 describe("a message between initial members", () => {
   it("is decoded as it was encoded", () => {
-    for (const response of RESPONSES) expect(decodeBootstrapResponse(encodeBootstrapResponse(response))).toEqual(response);
+    for (const response of RESPONSES)
+      expect(decodeBootstrapResponse(encodeBootstrapResponse(response))).toEqual(response);
   });
 
   it("is ignored if it has the form of builds that agree on no directories", () => {

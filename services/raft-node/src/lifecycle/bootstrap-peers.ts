@@ -70,9 +70,21 @@ export class BootstrapPeers implements Disposable {
     this.#subscription.unsubscribe();
   }
 
-  async #queryMember({ id, name }: { readonly id: bigint; readonly name: string }): Promise<QueriedInitialMember> {
+  async #queryMember({
+    id,
+    name,
+  }: {
+    readonly id: bigint;
+    readonly name: string;
+  }): Promise<QueriedInitialMember> {
     const question = { asker: this.options.self, hasBegun: this.options.currentResponse().kind === "begun" };
-    const response = await requestOnBootstrapSubject(this.dependencies, id, question, decodeBootstrapResponse, RESPONSE_TIMEOUT_MS);
+    const response = await requestOnBootstrapSubject(
+      this.dependencies,
+      id,
+      question,
+      decodeBootstrapResponse,
+      RESPONSE_TIMEOUT_MS,
+    );
     this.#lastStates.set(id, response?.kind);
     return { id, name, response };
   }

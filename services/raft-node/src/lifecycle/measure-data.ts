@@ -27,7 +27,10 @@ export async function measureOwnData(
     });
     const timeline = readTimeline({ ...copy.identity, dataDir: path }, copy.position.revision);
     const logTimes = readLogTimes(path, copy.identity.directoryId);
-    return summarizeOwnData(copy, fork, timeline, { anchoredAt: (await anchorChangedAt(path)) ?? 0, logTimes });
+    return summarizeOwnData(copy, fork, timeline, {
+      anchoredAt: (await anchorChangedAt(path)) ?? 0,
+      logTimes,
+    });
   } catch {
     return "unreadable";
   }

@@ -13,8 +13,16 @@ const RESPONSE_TIMEOUT_MS = 1500;
  *
  * @param knownMembers Members to ask in any case. The first one that answers may have no data yet, and so know no others.
  */
-export async function queryMemberReports(access: BrokerAccess, knownMembers: readonly bigint[] = []): Promise<MemberReport[]> {
-  const notice = await requestOnce(access.transport, access.subjects.leader, EMPTY_BYTES, RESPONSE_TIMEOUT_MS);
+export async function queryMemberReports(
+  access: BrokerAccess,
+  knownMembers: readonly bigint[] = [],
+): Promise<MemberReport[]> {
+  const notice = await requestOnce(
+    access.transport,
+    access.subjects.leader,
+    EMPTY_BYTES,
+    RESPONSE_TIMEOUT_MS,
+  );
   const first = notice && (await queryNodeStatus(decodeLeaderNotice(notice).sender, access));
   const ids = new Set([...(first?.members ?? []).map(({ id }) => id), ...knownMembers]);
   const responses = await Promise.all([...ids].map((id) => queryNodeStatus(id, access)));

@@ -27,11 +27,14 @@ export function toLifecycleFlags(options: ParsedNodeOptions): Flags {
     explicitCluster: cluster,
     seedPeerUrls: [],
     hasOwnBroker: false,
-    incomingWaitMs: autoHeal && givenIds === undefined && initialMembers.length === 1 ? SOLE_MEMBER_WAIT_MS : 0,
+    incomingWaitMs:
+      autoHeal && givenIds === undefined && initialMembers.length === 1 ? SOLE_MEMBER_WAIT_MS : 0,
     isSeparateNode: options.isInMember !== true,
     peerUrls: givenIds === undefined ? peerUrls : [],
     whenEmpty: interpretEmptyDirectory(options),
-    without: initialMembers.filter((initialMember) => without.includes(initialMember.name)).map(({ id }) => id),
+    without: initialMembers
+      .filter((initialMember) => without.includes(initialMember.name))
+      .map(({ id }) => id),
     hasInitialBackup: options.initialBackup !== undefined,
     // Backups in the store of `--initial-backup` are checked together with that backup.
     backupTarget: restoresFromTarget(options) ? undefined : backupTarget,
@@ -47,7 +50,11 @@ export function restoresFromTarget({
   initialBackupFrom: from,
   backupTarget: target,
 }: Pick<ParsedNodeOptions, "initialBackupFrom" | "backupTarget">): boolean {
-  return from !== undefined && target !== undefined && canonicalStoreAddress(from) === canonicalStoreAddress(target);
+  return (
+    from !== undefined &&
+    target !== undefined &&
+    canonicalStoreAddress(from) === canonicalStoreAddress(target)
+  );
 }
 
 /** Returns a canonical form of a blob store's address, for comparison. It avoids `locateBlobStore`, which would load the S3 SDK and read its files although a member with data needs neither. */
@@ -60,7 +67,10 @@ function canonicalStoreAddress(address: string): string {
 }
 
 /** Returns the options of the raft-node, as the lifecycle has decided them. */
-export function resolveNodeOptions(options: ParsedNodeOptions, { identity, lineage, data }: Run): NodeOptions {
+export function resolveNodeOptions(
+  options: ParsedNodeOptions,
+  { identity, lineage, data }: Run,
+): NodeOptions {
   const { clusterId, origin } = identity;
   const memberId = identity.memberId as MemberId;
   const isInitialMember = origin === "founder" && options.initialCluster.some(({ id }) => id === memberId);
@@ -78,7 +88,10 @@ export function resolveNodeOptions(options: ParsedNodeOptions, { identity, linea
 }
 
 /** Returns what an empty data directory means under these options. "existing" is etcd's word for a member that was just added. Together with `--member-id` it means a member that has run before. */
-function interpretEmptyDirectory({ initialClusterState: state, givenIds }: ParsedNodeOptions): Flags["whenEmpty"] {
+function interpretEmptyDirectory({
+  initialClusterState: state,
+  givenIds,
+}: ParsedNodeOptions): Flags["whenEmpty"] {
   if (state === "new") return "found";
   return state === "existing" && givenIds !== undefined ? "lost" : "added";
 }

@@ -96,7 +96,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       return await runLifecycle(this, { logger: this.#dependencies.logger, clock: systemClock });
     } catch (error) {
       const { isSeparateNode, explicitIds: givenIds, initialMembers, name } = this.flags();
-      const id = givenIds?.memberId ?? initialMembers.find((initialMember) => initialMember.name === name)?.id;
+      const id =
+        givenIds?.memberId ?? initialMembers.find((initialMember) => initialMember.name === name)?.id;
       const access = this.#connections.get(undefined);
       if (error instanceof StartRefusedError && isSeparateNode && access !== undefined && id !== undefined)
         await lockMemberId(id as MemberId, access);
@@ -156,7 +157,9 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
           { kind: "admit", applicant, isTrial: about === "dryRun" },
           access,
         );
-        return about === "dryRun" ? { dryRun: verdict } : { admission: { ...verdict, requestedId: request.id } };
+        return about === "dryRun"
+          ? { dryRun: verdict }
+          : { admission: { ...verdict, requestedId: request.id } };
       }
       case "ownData":
         return { ownData: await measureOwnData(dataDir, question) };
@@ -166,10 +169,14 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         return { voters: await readStoredVoters(dataDir) };
       case "diskSpace":
         return {
-          diskSpace: { problem: reasonNotToQuarantine(dataDir, question.part, { perHourMax, now: Date.now() }) },
+          diskSpace: {
+            problem: reasonNotToQuarantine(dataDir, question.part, { perHourMax, now: Date.now() }),
+          },
         };
       case "reports":
-        return { reports: await queryMemberReports(await this.#connectionFor(undefined), question.requiredIds) };
+        return {
+          reports: await queryMemberReports(await this.#connectionFor(undefined), question.requiredIds),
+        };
       case "backups": {
         const { backupTarget: target = "", cluster } = this.flags();
         this.#backupTargetLister ??= new BackupTargetLister({ target, cluster }, systemClock);

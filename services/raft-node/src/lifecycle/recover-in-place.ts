@@ -26,7 +26,10 @@ import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-clust
 import { toLogOwnerAndEnd } from "./measure-data";
 
 /** The outcome of an in-place recovery. If `obstacle` is set, it says why the recovery intent was dropped. */
-export type InPlaceOutcome = { readonly intent: RecoveryIntent; readonly obstacle: IntentObstacle | undefined };
+export type InPlaceOutcome = {
+  readonly intent: RecoveryIntent;
+  readonly obstacle: IntentObstacle | undefined;
+};
 
 /** The files beside the log and the record. The simulation keeps them in memory. */
 export interface InPlaceFiles {

@@ -14,7 +14,8 @@ async function checked(callers: readonly (typeof SUCCESSOR)[]): Promise<string[]
   const done: string[] = [];
   const serverInfos = [{ ...SUCCESSOR, url: "http://m2", name: "m2", ancestors: [{ clusterId: 8n }] }];
   const host = {
-    flags: () => ({ brokerClusterName: () => "c", initialMembers: [], hasOwnBroker: true }) as unknown as Flags,
+    flags: () =>
+      ({ brokerClusterName: () => "c", initialMembers: [], hasOwnBroker: true }) as unknown as Flags,
     record: () => ACTIVE_RECORD,
     write: () => Promise.resolve(),
     dataDirOption: "dir",
@@ -74,7 +75,8 @@ async function connectedAt({ hasLeader = true, clusterOfM3 = 8n }): Promise<read
     { memberId: 1n, cluster: "c", lineage: { clusterId: 8n, ancestors: [] } },
     {
       host: {
-        flags: () => ({ brokerClusterName: () => "c", initialMembers: [], hasOwnBroker: true }) as unknown as Flags,
+        flags: () =>
+          ({ brokerClusterName: () => "c", initialMembers: [], hasOwnBroker: true }) as unknown as Flags,
         record: () => ACTIVE_RECORD,
         write: () => Promise.resolve(),
         dataDirOption: "dir",

@@ -133,7 +133,11 @@ export class RivalClusterMonitor implements Disposable {
           status()
             .members.filter((member) => hasVote(member) && member.id !== options.memberId)
             .map(({ id, name }) => ({ id, name: name || hexId(id) })),
-        currentResponse: () => ({ kind: "begun", agreement: this.#record.agreement, copy: this.#ownCopyStatus() }),
+        currentResponse: () => ({
+          kind: "begun",
+          agreement: this.#record.agreement,
+          copy: this.#ownCopyStatus(),
+        }),
       },
       dependencies,
     );
@@ -181,7 +185,11 @@ export class RivalClusterMonitor implements Disposable {
     ]);
     // A peer whose machine is off makes probing the brokers slow, so they are probed only if another cluster has connected.
     const brokers = host.callers?.().length ? await host.probeBrokers?.(this.#peerUrls()) : undefined;
-    const { refusal, restarts, changes = [] } = review(this.#reviewInput({ initialMembers, notices, ...brokers }));
+    const {
+      refusal,
+      restarts,
+      changes = [],
+    } = review(this.#reviewInput({ initialMembers, notices, ...brokers }));
     if (refusal !== undefined) throw new StartRefusedError(refusal.reason, host.flags(), host.dataDirOption);
     if (restarts !== true) return;
     await this.#store(changes);
@@ -195,7 +203,8 @@ export class RivalClusterMonitor implements Disposable {
     if (!isUnusedSinceRecovery(this.#writesAndRecord)) return;
     const brokers = await host.probeBrokers?.(this.#peerUrls());
     const notices = host.flags().hasOwnBroker ? [] : await collectNotices(this.dependencies);
-    if (seesPredecessor(this.#reviewInput({ notices, ...brokers }))) this.#waitsUntil = clock.now() + PREDECESSOR_REPORT_WAIT_MS;
+    if (seesPredecessor(this.#reviewInput({ notices, ...brokers })))
+      this.#waitsUntil = clock.now() + PREDECESSOR_REPORT_WAIT_MS;
   }
 
   /** Runs the periodic checks until the monitor is disposed. */
@@ -215,7 +224,8 @@ export class RivalClusterMonitor implements Disposable {
 
   async #check(checkNumber: number): Promise<void> {
     const { host, clock } = this.dependencies;
-    if (await host.hasRecoveryIntent()) return await this.#reviewAndAct({ ...this.#reviewInput({}), hasRecoveryIntent: true });
+    if (await host.hasRecoveryIntent())
+      return await this.#reviewAndAct({ ...this.#reviewInput({}), hasRecoveryIntent: true });
     await this.dependencies.respondToSurvey?.();
     const { hasLeader } = this.#ownCopyStatus();
     if (hasLeader || this.isFenced) {
@@ -223,19 +233,24 @@ export class RivalClusterMonitor implements Disposable {
       this.quorumLoss = undefined;
     }
     const seesOtherCluster =
-      this.otherCluster !== undefined || this.#otherBrokersSeenSince !== undefined || (host.callers?.().length ?? 0) > 0;
+      this.otherCluster !== undefined ||
+      this.#otherBrokersSeenSince !== undefined ||
+      (host.callers?.().length ?? 0) > 0;
     const isSteady =
       hasLeader &&
       !seesOtherCluster &&
       host.isCalledByClone?.() !== true &&
       this.dependencies.mayBeReplaced?.() !== true;
     const isMissingRestoredMembers = this.dependencies.isMissingRestoredMembers?.() === true;
-    const isRoutine = isSteady && checkNumber > (isMissingRestoredMembers ? STARTUP_CHECKS_AFTER_RESTORE : STARTUP_CHECKS);
+    const isRoutine =
+      isSteady && checkNumber > (isMissingRestoredMembers ? STARTUP_CHECKS_AFTER_RESTORE : STARTUP_CHECKS);
     if (isRoutine && checkNumber % CHECKS_PER_ROUTINE_PROBE !== 0) return;
     const shouldQueryVoters = clock.now() >= this.#nextLeaderlessLogAt;
     const pendingNotices = collectNotices(this.dependencies);
     // Reading a broker's server info costs both members a TLS handshake. So a routine probe first finds out who answers over the open connections.
-    const connected = isRoutine ? advertisedPeerUrls(this.#reviewInput({ notices: await pendingNotices })) : [];
+    const connected = isRoutine
+      ? advertisedPeerUrls(this.#reviewInput({ notices: await pendingNotices }))
+      : [];
     const [notices, brokers, initialMembers] = await Promise.all([
       pendingNotices,
       host.probeBrokers?.(this.#peerUrls(), connected),
@@ -250,13 +265,24 @@ export class RivalClusterMonitor implements Disposable {
   async #reviewAndAct(input: ReviewInput): Promise<void> {
     const { host, clock, logger, restart, refused } = this.dependencies;
     const result = review(input);
-    const { changes = [], restarts, refusal, otherCluster, seesOtherBrokers: meetsOtherBrokers, urlsToDial: calls = [], outgoingReport: tells } = result;
+    const {
+      changes = [],
+      restarts,
+      refusal,
+      otherCluster,
+      seesOtherBrokers: meetsOtherBrokers,
+      urlsToDial: calls = [],
+      outgoingReport: tells,
+    } = result;
     const now = clock.now();
-    this.#otherBrokersSeenSince = meetsOtherBrokers === true ? (this.#otherBrokersSeenSince ?? now) : undefined;
+    this.#otherBrokersSeenSince =
+      meetsOtherBrokers === true ? (this.#otherBrokersSeenSince ?? now) : undefined;
     await this.#store(changes);
     if (restarts === true || refusal !== undefined) {
       this[Symbol.dispose]();
-      return refusal ? refused(describeRefusal(refusal.reason, input.flags, host.dataDirOption).text) : restart();
+      return refusal
+        ? refused(describeRefusal(refusal.reason, input.flags, host.dataDirOption).text)
+        : restart();
     }
     const before = this.otherCluster;
     this.#lastReview = result;
@@ -267,7 +293,8 @@ export class RivalClusterMonitor implements Disposable {
     if (!this.isFenced) this.dependencies.release();
     if (calls.length > 0) host.connectToPeers?.(calls);
     if (otherCluster?.twin === "original") host.announceClone?.(otherCluster.url);
-    if (otherCluster === undefined || otherCluster.split !== before?.split) this.#nextOtherClusterLogAt = -Infinity;
+    if (otherCluster === undefined || otherCluster.split !== before?.split)
+      this.#nextOtherClusterLogAt = -Infinity;
     if (otherCluster === undefined || now < this.#nextOtherClusterLogAt) return;
     this.#nextOtherClusterLogAt = now + LOG_REPEAT_MS;
     logger.error(`TWO CLUSTERS: ${otherClusterText(otherCluster)}`, {

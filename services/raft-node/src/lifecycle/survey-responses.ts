@@ -31,7 +31,8 @@ export function surveyFromStatus(
   const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
   const members = status.members.map(withDisplayName);
   const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
-  const where = directory === undefined ? "running on another machine or directory" : `running in ${directory}`;
+  const where =
+    directory === undefined ? "running on another machine or directory" : `running in ${directory}`;
   const copy = {
     name,
     memberId,

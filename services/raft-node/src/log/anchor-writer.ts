@@ -99,7 +99,8 @@ export class AnchorWriter {
   }
 
   #position(last: LogPosition): NonNullable<InitialAnchor["repairTarget"]> {
-    if (this.#repairTarget !== undefined && isAtLeastAsUpToDate(last.at, this.#repairTarget.at)) this.#repairTarget = undefined;
+    if (this.#repairTarget !== undefined && isAtLeastAsUpToDate(last.at, this.#repairTarget.at))
+      this.#repairTarget = undefined;
     return this.#repairTarget ?? last;
   }
 }

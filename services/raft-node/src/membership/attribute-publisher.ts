@@ -49,9 +49,14 @@ export class AttributePublisher {
       skipHealthCheck: false,
     });
     this.#awaitedLeaders.add(leader);
-    transport.request(subjects.node(leader, "membership"), payload, { timeoutMs: RESPONSE_TIMEOUT_MS }, () => {
-      this.#awaitedLeaders.delete(leader);
-    });
+    transport.request(
+      subjects.node(leader, "membership"),
+      payload,
+      { timeoutMs: RESPONSE_TIMEOUT_MS },
+      () => {
+        this.#awaitedLeaders.delete(leader);
+      },
+    );
   }
 
   get #publication(): PublishChange {

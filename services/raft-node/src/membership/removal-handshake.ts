@@ -44,6 +44,7 @@ export class RemovalHandshake {
 
   tick(): void {
     if (!this.#removed || this.#retired) return;
-    for (const voter of this.#voters) if (!this.#confirmedBy.has(voter)) this.dependencies.queryRemoval(voter);
+    for (const voter of this.#voters)
+      if (!this.#confirmedBy.has(voter)) this.dependencies.queryRemoval(voter);
   }
 }

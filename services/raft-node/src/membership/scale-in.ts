@@ -13,7 +13,10 @@ export interface ScaleInDependencies {
   /** Asks Kubernetes how many pods the StatefulSet shall have. `undefined`: the member has no account there. */
   readonly replicas: (() => Promise<number>) | undefined;
   /** Asks the leader once. The leader removes no voter that the majority needs. */
-  readonly remove: (request: { readonly id: Member["id"]; readonly ifSilent: boolean }) => Promise<AdmissionVerdict>;
+  readonly remove: (request: {
+    readonly id: Member["id"];
+    readonly ifSilent: boolean;
+  }) => Promise<AdmissionVerdict>;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn">;
 }
@@ -68,7 +71,9 @@ export class ScaleIn implements AsyncDisposable {
     const { remove, clock, logger } = this.dependencies;
     for (let hasWarned = false; !this.#isDisposed; await pause(CHECK_MS, clock)) {
       try {
-        await Promise.all((await this.#findMembersWithoutPod()).map(({ id }) => remove({ id, ifSilent: true })));
+        await Promise.all(
+          (await this.#findMembersWithoutPod()).map(({ id }) => remove({ id, ifSilent: true })),
+        );
         hasWarned = false;
       } catch (error) {
         if (!hasWarned) logger.warn("cannot compare the members with --member-files", { error });

@@ -54,7 +54,10 @@ describe("the subject of initial members", () => {
   it("keeps the field names of an initial member's question, which other builds read", () => {
     const { heard, access } = listening();
     const respond = () => ({ kind: "begun", agreement: undefined, copy: undefined }) as const;
-    void new BootstrapPeers({ self: 0xabn, others: () => [{ id: 1n, name: "m1" }], currentResponse: respond }, access).queryAll();
+    void new BootstrapPeers(
+      { self: 0xabn, others: () => [{ id: 1n, name: "m1" }], currentResponse: respond },
+      access,
+    ).queryAll();
     access.clock.advance(200);
     expect(heard).toEqual(['{"asker":"ab","hasBegun":true}']);
   });

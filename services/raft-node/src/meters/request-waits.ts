@@ -38,7 +38,9 @@ export class RequestWaits implements RequestSteps {
 
   /** The headers for the response. */
   get headers(): Headers | undefined {
-    return this.#stepStartedAt - this.#startedAt < REPORT_WAITS_FROM_MS ? undefined : waitHeaders(this.#waits);
+    return this.#stepStartedAt - this.#startedAt < REPORT_WAITS_FROM_MS
+      ? undefined
+      : waitHeaders(this.#waits);
   }
 
   /** The time from the arrival of a write until it was applied. `undefined`: it wasn't. */

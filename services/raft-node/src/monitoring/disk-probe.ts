@@ -27,7 +27,8 @@ export class DiskProbe {
     if (this.#waiting !== undefined) return void this.#waiting.push(verdict);
     const waiting = [verdict];
     this.#waiting = waiting;
-    const notifyAll = (fault: string | undefined): void => waiting.splice(0).forEach((callback) => callback(fault));
+    const notifyAll = (fault: string | undefined): void =>
+      waiting.splice(0).forEach((callback) => callback(fault));
     const timer = this.clock.setTimer(HANG_MS, () => {
       this.#hangs = true;
       notifyAll(hangMessage);

@@ -28,7 +28,9 @@ export function createEndpointMetrics(node: () => MeasuredNode | undefined): Met
   });
   registry.observe("gauge", "etcd_server_is_learner", "1 if the member is a learner.", () => {
     const current = status();
-    return current && flag(current.members.some(({ id, role }) => id === current.memberId && isLearnerRole(role)));
+    return (
+      current && flag(current.members.some(({ id, role }) => id === current.memberId && isLearnerRole(role)))
+    );
   });
   registry.observe("gauge", "etcd_server_id", "The member's id, in hex.", () => {
     const current = status();

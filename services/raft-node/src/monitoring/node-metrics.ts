@@ -87,7 +87,11 @@ export function registerNodeMetrics(
   registerApplyCounter("etcd_mvcc_delete_total", "deletes", "Keys that were deleted.");
   registerApplyCounter("etcd_mvcc_txn_total", "transactions", "Transactions that were applied.");
   registerApplyCounter("etcd_debugging_lease_granted_total", "leasesGranted", "Leases that were granted.");
-  registerApplyCounter("etcd_debugging_lease_revoked_total", "leasesEnded", "Leases that were revoked or have expired.");
+  registerApplyCounter(
+    "etcd_debugging_lease_revoked_total",
+    "leasesEnded",
+    "Leases that were revoked or have expired.",
+  );
   registerApplyCounter(
     "etcd_server_slow_apply_total",
     "slowBatches",

@@ -1,4 +1,11 @@
-import { Histogram, minOf, ROUND_TRIP_SECONDS, type Clock, type Timer, setAlignedInterval } from "@quorate/base";
+import {
+  Histogram,
+  minOf,
+  ROUND_TRIP_SECONDS,
+  type Clock,
+  type Timer,
+  setAlignedInterval,
+} from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import type { MetricRegistry } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";

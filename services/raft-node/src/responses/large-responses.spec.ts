@@ -112,7 +112,9 @@ describe("a response of a member", () => {
     const sizes: unknown[] = [];
     for (let asked = 0; asked < 2; asked += 1) {
       const request = { response: 5n, index: 0, neededFrom: 0, isSizeOnly: true };
-      bench.responses.requestPart(request, (response) => sizes.push(decodeResponsePart(response)!.totalBytes));
+      bench.responses.requestPart(request, (response) =>
+        sizes.push(decodeResponsePart(response)!.totalBytes),
+      );
       bench.time.advance(100);
     }
     expect(bench.encodedParts).toBe(0);

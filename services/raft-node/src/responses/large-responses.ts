@@ -37,7 +37,10 @@ export class LargeResponses {
   readonly #responses = new Map<bigint, LargeResponse>();
 
   constructor(
-    private readonly dependencies: { readonly applier: ActorRef<ResponsePartsMessage>; readonly clock: Clock },
+    private readonly dependencies: {
+      readonly applier: ActorRef<ResponsePartsMessage>;
+      readonly clock: Clock;
+    },
   ) {}
 
   get size(): number {
@@ -57,13 +60,17 @@ export class LargeResponses {
   }
 
   /** @param send `undefined`: the gateway only tells which parts it still needs. */
-  requestPart({ response: id, index, neededFrom, isSizeOnly }: ResponsePartRequest, send: SendPart | undefined): void {
+  requestPart(
+    { response: id, index, neededFrom, isSizeOnly }: ResponsePartRequest,
+    send: SendPart | undefined,
+  ): void {
     const response = this.#responses.get(id);
     if (response === undefined) return send?.(encodeResponsePart(LOST_PART));
     response.lastRequestedAt = this.dependencies.clock.now();
     if (isSizeOnly === true && send !== undefined) return this.#requestSize(id, response, send);
     const deliveredCount = Math.min(neededFrom, response.parts.length);
-    for (; response.neededFrom < deliveredCount; response.neededFrom += 1) response.parts[response.neededFrom] = undefined;
+    for (; response.neededFrom < deliveredCount; response.neededFrom += 1)
+      response.parts[response.neededFrom] = undefined;
     if (neededFrom > index) return this.#forget(id, response);
     if (isReady(response, index)) return send?.(encodePart(response, index));
     if (send !== undefined) {
@@ -81,7 +88,12 @@ export class LargeResponses {
   #requestSize(id: bigint, response: LargeResponse, send: SendPart): void {
     if (isReady(response, SIZE_ONLY_INDEX)) return send(encodePart(response, SIZE_ONLY_INDEX));
     response.waiting.push({ index: SIZE_ONLY_INDEX, send });
-    this.dependencies.applier.tell({ kind: "answer-parts", id, wantedParts: response.wantedParts, wantsSize: true });
+    this.dependencies.applier.tell({
+      kind: "answer-parts",
+      id,
+      wantedParts: response.wantedParts,
+      wantsSize: true,
+    });
   }
 
   #open(id: bigint): LargeResponse {
@@ -114,7 +126,8 @@ export class LargeResponses {
   #forget(id: bigint, response: LargeResponse): void {
     response.expiryTimer?.cancel();
     this.#responses.delete(id);
-    if (!response.complete) this.dependencies.applier.tell({ kind: "answer-parts", id, wantedParts: undefined });
+    if (!response.complete)
+      this.dependencies.applier.tell({ kind: "answer-parts", id, wantedParts: undefined });
   }
 }
 
@@ -126,5 +139,7 @@ function encodePart({ parts, totalBytes }: LargeResponse, index: number): Uint8A
   const content = index === SIZE_ONLY_INDEX ? EMPTY_BYTES : parts[index];
   if (content !== undefined) return encodeResponsePart({ totalBytes, content });
   // A response that is too large for any client has no parts. Its size tells the gateway why.
-  return encodeResponsePart(totalBytes > RESPONSE_BYTES_MAX && index === 0 ? { ...LOST_PART, totalBytes } : LOST_PART);
+  return encodeResponsePart(
+    totalBytes > RESPONSE_BYTES_MAX && index === 0 ? { ...LOST_PART, totalBytes } : LOST_PART,
+  );
 }

@@ -9,7 +9,11 @@ import {
   type ResponseParts,
   type Result,
 } from "@quorate/wire";
-import type { ResponseFailedReport, ResponsePartsMessage, ResponsePartsReport } from "../messages/applier-messages";
+import type {
+  ResponseFailedReport,
+  ResponsePartsMessage,
+  ResponsePartsReport,
+} from "../messages/applier-messages";
 import { reportResponseFailure } from "./response-failure";
 
 export interface PartEncoderOptions {
@@ -169,7 +173,10 @@ export class PartEncoder {
     if (wanted === undefined) return this.#close(response);
     const { idle, all } = RESPONSE_PIN_MS;
     const progressedAt = wanted > response.wantedParts ? this.dependencies.clock.now() : response.openedAt;
-    response.pinnedUntil = Math.min(response.openedAt + all, Math.max(response.pinnedUntil, progressedAt + idle));
+    response.pinnedUntil = Math.min(
+      response.openedAt + all,
+      Math.max(response.pinnedUntil, progressedAt + idle),
+    );
     response.wantedParts = wanted;
     response.wantsSize ||= wantsSize === true;
     if (wanted > 0 || response.wantsSize) this.#started.add(response);

@@ -182,7 +182,8 @@ export class ReadExecutor {
         ? stateMachine.read({ ...command, kind: "unread" }, budget)
         : (this.#readOfferedJobs(command, read.bytes, budget) ?? stateMachine.read(command, budget));
       if (!("run" in outcome)) return this.dependencies.encoder.encodeRead(outcome, job.context);
-      if (reads.length === 1 && length !== "long") return this.#startSteppedRead({ ...job, unfinished: outcome });
+      if (reads.length === 1 && length !== "long")
+        return this.#startSteppedRead({ ...job, unfinished: outcome });
       // The other reads must not wait for this one. It gets an empty response, and the gateway asks again.
       outcome.run[Symbol.dispose]();
       if (outcome.kind === "sorted-range") return this.#read(read, job, { bytes: 0, rows: 0 });
@@ -204,7 +205,8 @@ export class ReadExecutor {
     const { state, clock } = this.dependencies;
     const offerRequest = decodeOfferRequest(bytes);
     return (
-      offerRequest && this.#offers.offerJobs(command, offerRequest, { store: state.stateMachine, budget, now: clock.now() })
+      offerRequest &&
+      this.#offers.offerJobs(command, offerRequest, { store: state.stateMachine, budget, now: clock.now() })
     );
   }
 
@@ -235,7 +237,8 @@ export class ReadExecutor {
       this.#hasShortReads || index !== this.#indexAtLastTurn ? CONTENDED_TURNS : this.#contendedTurnsLeft - 1;
     this.#hasShortReads = false;
     this.#indexAtLastTurn = index;
-    if (this.#steppedCount < STEPPED_READS_MAX && this.#waiting.size > 0) this.#queue.push(this.#waiting.shift()!);
+    if (this.#steppedCount < STEPPED_READS_MAX && this.#waiting.size > 0)
+      this.#queue.push(this.#waiting.shift()!);
     if (this.#queue.size === 0) return;
     // Start the timer before the work, so that the pause overlaps it and a single client isn't slowed down.
     this.#schedule();

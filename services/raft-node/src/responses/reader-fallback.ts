@@ -34,7 +34,8 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
 
   tell(message: ApplierMessage): void {
     if (message.kind === "read") this.#trackRead(message);
-    else if (message.kind === "apply") this.#lastSentIndex = message.entries.at(-1)?.index ?? this.#lastSentIndex;
+    else if (message.kind === "apply")
+      this.#lastSentIndex = message.entries.at(-1)?.index ?? this.#lastSentIndex;
     this.dependencies.applier.tell(message);
   }
 

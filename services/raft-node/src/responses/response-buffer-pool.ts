@@ -31,7 +31,8 @@ export class ResponseBufferPool {
       Infinity,
     );
     const index = this.#buffers.findLastIndex(({ byteLength }) => byteLength === bestFitBytes);
-    if (index < 0) return Buffer.allocUnsafeSlow(Math.ceil(bytes / STEP_BYTES) * STEP_BYTES).subarray(0, bytes);
+    if (index < 0)
+      return Buffer.allocUnsafeSlow(Math.ceil(bytes / STEP_BYTES) * STEP_BYTES).subarray(0, bytes);
     const [memory] = this.#buffers.splice(index, 1);
     this.#pooledBytes -= memory!.byteLength;
     this.#isUsed = true;

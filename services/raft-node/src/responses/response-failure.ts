@@ -8,7 +8,11 @@ import type { ResponseFailedReport } from "../messages/applier-messages";
  * @returns The reason for the client.
  * @throws The exception itself, if this member must not go on.
  */
-export function reportResponseFailure(reports: ActorRef<ResponseFailedReport>, requestDescription: string, error: unknown): string {
+export function reportResponseFailure(
+  reports: ActorRef<ResponseFailedReport>,
+  requestDescription: string,
+  error: unknown,
+): string {
   if (!isRequestFault(error)) throw error;
   const why = messageOf(error);
   reports.tell({ kind: "answer-failed", what: requestDescription, why });

@@ -172,7 +172,9 @@ export class NodeServer {
     // Usually the gateway runs a newer build than some member. That member could not apply the entry.
     if (!isApplicable(request.batch, clusterVersion)) return requester.respond(malformed());
     stale = this.#findStaleCommands(request);
-    const { batch, traces } = stale ? withoutCommands(request, stalePositionFilter(request.stamps!, stale)) : request;
+    const { batch, traces } = stale
+      ? withoutCommands(request, stalePositionFilter(request.stamps!, stale))
+      : request;
     if (stale !== undefined && batch.length === 0) {
       requester.span?.end("stale");
       return requester.respond(encodeResults([]));
@@ -264,7 +266,9 @@ export class NodeServer {
     const { transport, status, directPeers } = this.dependencies;
     const { payload, reply } = message;
     const packed = NODE_QUERIES.unpack(message);
-    const response = this.#respondToQuery(packed ?? tryDecode(decodeNodeQuery, payload) ?? { kind: "status" });
+    const response = this.#respondToQuery(
+      packed ?? tryDecode(decodeNodeQuery, payload) ?? { kind: "status" },
+    );
     if (reply === undefined) return;
     const nodeStatus = status();
     const statusResponse = { directPeers: directPeers().map(wireId), witness: nodeStatus.witness ?? null };

@@ -15,7 +15,11 @@ interface StatusReportLimits {
 const LIMITS: StatusReportLimits = { keepMs: 25_000, reportsMax: 64, charactersMax: 256 * 1024 };
 export const FANOUT_LIMITS: StatusReportLimits = { ...LIMITS, charactersMax: 16 * 1024 };
 /** The limits for presence reports. A service that dies at night is still reported in the morning, and one that nobody starts again is forgotten in the end. */
-export const PRESENCE_LIMITS: StatusReportLimits = { keepMs: 24 * 3_600_000, reportsMax: 256, charactersMax: 4096 };
+export const PRESENCE_LIMITS: StatusReportLimits = {
+  keepMs: 24 * 3_600_000,
+  reportsMax: 256,
+  charactersMax: 4096,
+};
 
 /** Stores the newest status report of each gateway and backup agent, for the gateway that builds an overview. These processes may not send messages to each other, but all of them may ask a member for its status. */
 export class StatusReportStore {

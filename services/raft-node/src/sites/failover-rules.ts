@@ -53,7 +53,9 @@ export function planFailover(
       refusal: `the cluster lives (${aliveReason}), so nothing was changed. \`quorate site switch\` moves the votes without a loss`,
     };
   const siteMembers = sites.flatMap((name) => votersAt(membership, name));
-  const running = siteMembers.filter(({ id }) => reports.some((report) => report.id === id && report.isSound));
+  const running = siteMembers.filter(({ id }) =>
+    reports.some((report) => report.id === id && report.isSound),
+  );
   if (running.length === 0)
     return {
       refusal: `no member of site ${site} runs with whole data. Start one, or name the site that shall take over`,
@@ -63,7 +65,10 @@ export function planFailover(
   const otherCandidates = membership.members.filter(
     (member) => mayUseOtherSites && !siteMembers.includes(member) && votesWithItsSite(membership, member),
   );
-  const source = findMostUpToDate([...running.toSorted((a, b) => (a.id < b.id ? -1 : 1)), ...otherCandidates], survey);
+  const source = findMostUpToDate(
+    [...running.toSorted((a, b) => (a.id < b.id ? -1 : 1)), ...otherCandidates],
+    survey,
+  );
   const sourceName = memberNameById(membership, source.id);
   if ((request.source ?? sourceName) !== sourceName)
     return {
@@ -104,10 +109,19 @@ function findMostUpToDate(
   candidates: readonly ClusterMember[],
   { membership: { clusterId }, reports }: SiteSurvey,
 ): SiteReport {
-  const healthyReports = candidates.flatMap(({ id }) => reports.filter((report) => report.id === id && report.isSound));
+  const healthyReports = candidates.flatMap(({ id }) =>
+    reports.filter((report) => report.id === id && report.isSound),
+  );
   const lineage = { clusterId, ancestors: [] };
   const [newest] = mostUpToDateFirst(
-    healthyReports.map(({ id, last, revision }) => ({ name: "", where: "", memberId: id, lineage, last, revision })),
+    healthyReports.map(({ id, last, revision }) => ({
+      name: "",
+      where: "",
+      memberId: id,
+      lineage,
+      last,
+      revision,
+    })),
   );
   return healthyReports.find(({ id }) => id === newest!.memberId)!;
 }

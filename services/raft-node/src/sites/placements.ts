@@ -76,7 +76,10 @@ export class Placements {
     return this.#chosenTerm === term;
   }
 
-  receiveAnnouncement({ id, site, leaderPriority, sites, chosen }: PlacementAnnouncement, now: Instant): void {
+  receiveAnnouncement(
+    { id, site, leaderPriority, sites, chosen }: PlacementAnnouncement,
+    now: Instant,
+  ): void {
     for (const [otherId, otherSite] of Object.entries(sites))
       if (!this.#sites.has(otherId)) this.#sites.set(otherId, otherSite);
     this.#sites.set(hexId(id), site);

@@ -24,7 +24,9 @@ describe("a leader", () => {
   it("waits twice as long after each attempt, at most five minutes, and forgets them after a quiet time", () => {
     const leader = new PreferredLeader(1, STABLE_MS);
     const seconds = Array.from({ length: 1000 }, (_, second) => second);
-    const attempts = seconds.filter((second) => leader.takeTransferTarget([voter(1, 2, Infinity)], 1000 * second));
+    const attempts = seconds.filter((second) =>
+      leader.takeTransferTarget([voter(1, 2, Infinity)], 1000 * second),
+    );
     expect(attempts.slice(1).map((second, at) => second - attempts[at]!)).toEqual([
       11, 21, 41, 81, 161, 301, 301,
     ]);

@@ -127,9 +127,14 @@ export class SiteRequestHandler {
   open(): void {
     const { view } = this.dependencies;
     const self = view().raft.memberId;
-    this.#subscription = serveBootstrapSubject(this.dependencies, self, ["sites", SITE_QUERY], (query, respond) => {
-      if (isSameCluster(query.cluster, this.lineage)) void this.#respondToQuery(query).then(respond);
-    });
+    this.#subscription = serveBootstrapSubject(
+      this.dependencies,
+      self,
+      ["sites", SITE_QUERY],
+      (query, respond) => {
+        if (isSameCluster(query.cluster, this.lineage)) void this.#respondToQuery(query).then(respond);
+      },
+    );
     this.applied(view().position);
   }
 
@@ -196,7 +201,11 @@ export class SiteRequestHandler {
         refusal:
           "a member has stopped, has found a leader, or takes part in another failover. Look at `quorate status`, and try again",
       };
-    const response = await this.#queryMember(source, { proposed, begin: { abandoned, sites: plan.sites } }, BEGIN_TIMEOUT_MS);
+    const response = await this.#queryMember(
+      source,
+      { proposed, begin: { abandoned, sites: plan.sites } },
+      BEGIN_TIMEOUT_MS,
+    );
     if (response?.begun !== undefined) return { ...plan, clusterId: response.begun };
     return {
       refusal:
@@ -225,14 +234,17 @@ export class SiteRequestHandler {
   async #respondToQuery({ proposed, begin }: SiteQuery): Promise<SiteResponse> {
     const { failover } = this.dependencies;
     const report = this.#buildReport();
-    if (proposed === undefined) return { ...report, offer: (this.#offeredClusterId ??= failover?.randomClusterId()) };
+    if (proposed === undefined)
+      return { ...report, offer: (this.#offeredClusterId ??= failover?.randomClusterId()) };
     const { source, clusterId, seen } = proposed;
     const others = (report.abandoned ?? []).filter((id) => id !== clusterId);
     if (report.hasLeader || others.some((id) => seen?.includes(id) === false)) return report;
     try {
       if (begin === undefined) await failover?.storeProposals([clusterId, ...others].slice(0, PROPOSALS_MAX));
       else
-        this.#failoverStart ??= failover?.begin(this.#createRecoveryIntent(clusterId, begin, report)).then(() => clusterId);
+        this.#failoverStart ??= failover
+          ?.begin(this.#createRecoveryIntent(clusterId, begin, report))
+          .then(() => clusterId);
       return { ...report, source, begun: await this.#failoverStart };
     } catch (error) {
       // A member that can't store the proposal must not keep the others from failing over.

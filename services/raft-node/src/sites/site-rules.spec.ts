@@ -1,5 +1,10 @@
 import type { MemberId } from "@quorate/raft";
-import { changeMembership, EMPTY_MEMBERSHIP, type Membership, type MembershipChange } from "@quorate/state-machine";
+import {
+  changeMembership,
+  EMPTY_MEMBERSHIP,
+  type Membership,
+  type MembershipChange,
+} from "@quorate/state-machine";
 import { nextHealStep } from "../healing/heal-rules";
 import { planSwitch } from "./site-rules";
 

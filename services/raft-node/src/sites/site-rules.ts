@@ -56,12 +56,15 @@ export function planSwitch(
 ): (SitePlan & { readonly change?: MembershipChange }) | SiteRefusal {
   const { members, configuration, clusterId } = membership;
   const sites = parseSites(list);
-  const unknownName = sites.length === 0 ? list : sites.find((name) => votersAt(membership, name).length === 0);
+  const unknownName =
+    sites.length === 0 ? list : sites.find((name) => votersAt(membership, name).length === 0);
   if (unknownName !== undefined) return unknownSiteRefusal(unknownName, membership);
   const site = sites.join();
   const voters = sites.flatMap((name) => votersAt(membership, name));
   const plan = { site, voters: voters.map(memberDisplayName).sort(), clusterId };
-  const demoted = members.filter((member) => configuration.incoming.includes(member.id) && !voters.includes(member));
+  const demoted = members.filter(
+    (member) => configuration.incoming.includes(member.id) && !voters.includes(member),
+  );
   const promoted = voters.filter(({ id }) => !configuration.incoming.includes(id));
   if (demoted.length + promoted.length === 0)
     return { ...plan, notes: [`Site ${site} has the votes already.`] };
@@ -71,7 +74,8 @@ export function planSwitch(
       refusal: "another change of the members is not finished. `quorate doctor` says what it waits for",
     };
   const notReady = voters.filter(
-    ({ id }) => !reports.some((report) => report.id === id && report.isSound && report.applied >= recentIndex),
+    ({ id }) =>
+      !reports.some((report) => report.id === id && report.isSound && report.applied >= recentIndex),
   );
   if (notReady.length > 0)
     return {

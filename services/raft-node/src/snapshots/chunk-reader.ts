@@ -46,7 +46,10 @@ export class ChunkReader implements Disposable {
       if (typeof column !== "string") return { column: column.column, rows: rowsInMemory(column) };
       const from = options.from?.[column] ?? EMPTY_BYTES;
       const to = options.to?.[column];
-      return { column, rows: dependencies.store.scan(column, from, to, { usesLoad: true, expect: Infinity }) };
+      return {
+        column,
+        rows: dependencies.store.scan(column, from, to, { usesLoad: true, expect: Infinity }),
+      };
     });
   }
 

@@ -41,8 +41,10 @@ export class SnapshotHandler {
     },
   ) {
     const viewDependencies = { ...dependencies, chunkBytes: () => this.#chunkBytes(options) };
-    this.#snapshots = new OpenSnapshotViews({ ...options, purpose: "snapshot" }, viewDependencies, (to, transfer) =>
-      dependencies.reports.tell({ kind: "snapshot-closed", to, transfer }),
+    this.#snapshots = new OpenSnapshotViews(
+      { ...options, purpose: "snapshot" },
+      viewDependencies,
+      (to, transfer) => dependencies.reports.tell({ kind: "snapshot-closed", to, transfer }),
     );
     this.#backups = new OpenSnapshotViews({ ...options, purpose: "backup" }, viewDependencies);
     this.#incrementalBackups = new OpenSnapshotViews({ ...options, purpose: "backup" }, viewDependencies);

@@ -80,7 +80,11 @@ export class SnapshotStaging {
    *
    * @returns What is wrong with the chunk, if anything.
    */
-  #writeChunk(incoming: IncomingSnapshot, store: KeyValueStore<StateColumn>, bytes: Uint8Array): string | undefined {
+  #writeChunk(
+    incoming: IncomingSnapshot,
+    store: KeyValueStore<StateColumn>,
+    bytes: Uint8Array,
+  ): string | undefined {
     try {
       const chunk = decodeSnapshotChunk(bytes);
       if (chunk === "gone" || chunk.sequence !== incoming.chunks) return "a chunk is out of order";
@@ -100,7 +104,11 @@ export class SnapshotStaging {
     }
   }
 
-  #putRows(incoming: IncomingSnapshot, batch: KeyValueBatch<StateColumn>, bytes: Uint8Array): string | undefined {
+  #putRows(
+    incoming: IncomingSnapshot,
+    batch: KeyValueBatch<StateColumn>,
+    bytes: Uint8Array,
+  ): string | undefined {
     for (const { column, keys, values } of decodeSnapshotRows(bytes)) {
       if (!isStateColumn(column)) return `column "${column}" is unknown: the sender may run a newer build`;
       for (let index = 0; index < keys.length; index += 1) {
@@ -137,8 +145,7 @@ export class SnapshotStaging {
 }
 
 function isSameConfiguration(a: Configuration, b: Configuration): boolean {
-  if (a.incomingObject !== b.incomingObject || a.outgoingObject !== b.outgoingObject)
-    return false;
+  if (a.incomingObject !== b.incomingObject || a.outgoingObject !== b.outgoingObject) return false;
   return (["incoming", "outgoing", "learners"] as const).every(
     (list) =>
       a[list].length === b[list].length && a[list].every((member, index) => member === b[list][index]),

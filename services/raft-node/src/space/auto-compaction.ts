@@ -61,7 +61,10 @@ export interface CompactionSchedule {
   succeeded(revision: Revision, now: number): void;
 }
 
-export function createCompactionSchedule(setting: ScheduledCompaction, startedAt: number): CompactionSchedule {
+export function createCompactionSchedule(
+  setting: ScheduledCompaction,
+  startedAt: number,
+): CompactionSchedule {
   return setting.mode === "periodic"
     ? new PeriodicSchedule(setting.periodMs, startedAt)
     : new RevisionSchedule(setting.revisions, setting.everyMs);
@@ -93,7 +96,11 @@ class PeriodicSchedule implements CompactionSchedule {
   sample(revision: Revision, now: number): Revision | undefined {
     this.#samples.push({ at: now, revision });
     let expiredCount = 0;
-    while (expiredCount + 1 < this.#samples.length && this.#samples[expiredCount + 1]!.at <= now - this.periodMs) expiredCount += 1;
+    while (
+      expiredCount + 1 < this.#samples.length &&
+      this.#samples[expiredCount + 1]!.at <= now - this.periodMs
+    )
+      expiredCount += 1;
     if (expiredCount > 0) this.#samples = this.#samples.slice(expiredCount);
     const [oldest] = this.#samples;
     if (now < this.#nextAt || oldest!.at > now - this.periodMs) return undefined;

@@ -4,7 +4,11 @@ import { etcdserverpb } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { Logger } from "@quorate/telemetry";
 import { decodeNodeResponse } from "@quorate/wire";
-import { createCompactionSchedule, type ScheduledCompaction, type CompactionSchedule } from "./auto-compaction";
+import {
+  createCompactionSchedule,
+  type ScheduledCompaction,
+  type CompactionSchedule,
+} from "./auto-compaction";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { Ticker } from "../messages/ticker";
 
@@ -58,7 +62,9 @@ export function proposeCompaction(
   done: (failure: string | undefined) => void,
 ): void {
   const bytes = etcdserverpb.CompactionRequest.encode({ revision }).finish();
-  raft.tell(ownProposal(term, [{ kind: "compact", bytes }], (response) => done(decodeFailureReason(response))));
+  raft.tell(
+    ownProposal(term, [{ kind: "compact", bytes }], (response) => done(decodeFailureReason(response))),
+  );
 }
 
 /** Creates the ticker that drives automatic compaction. It takes the first sample of the revision now, and the others once it is started. */

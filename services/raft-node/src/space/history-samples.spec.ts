@@ -61,10 +61,9 @@ describe("chooseCompactionRevision", () => {
 
   it("takes only a part of the history from before a start, and only after the least time", () => {
     const samples = [sample(0, 0, 0), sample(0, 80, 800)];
-    expect([59, 60].map((seconds) => chooseCompactionRevision(factsAt(seconds, { samples }), POLICY))).toEqual([
-      undefined,
-      10,
-    ]);
+    expect(
+      [59, 60].map((seconds) => chooseCompactionRevision(factsAt(seconds, { samples }), POLICY)),
+    ).toEqual([undefined, 10]);
   });
 });
 

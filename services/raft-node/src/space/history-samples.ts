@@ -59,13 +59,18 @@ export function chooseCompactionRevision(
   const { samples, present, storedBytes, compactRevision, freedRevision, reliefRevision } = history;
   // The last compaction is still deleting rows. Only when it is done does the size of the store show whether another one is needed.
   if (freedRevision < compactRevision) return undefined;
-  const lookaheadBytes = Math.min(writtenSince(history, present.at - LOOKAHEAD.ms), LOOKAHEAD.fractionMax * quotaBytes);
+  const lookaheadBytes = Math.min(
+    writtenSince(history, present.at - LOOKAHEAD.ms),
+    LOOKAHEAD.fractionMax * quotaBytes,
+  );
   const excessBytes = storedBytes + lookaheadBytes - COMPACTION_THRESHOLD * quotaBytes;
   if (!(excessBytes > 0) && reliefRevision === undefined) return undefined;
   const oldEnough = samples.findLast(({ at }) => at <= present.at - keptMs);
   if (oldEnough === undefined) return undefined;
-  const targetWrittenBytes = writtenUpTo(history, compactRevision) + excessBytes + EXTRA_FREE_FRACTION * quotaBytes;
-  const neededRevision = excessBytes > 0 ? Math.ceil(interpolate(history, "writtenBytes", targetWrittenBytes, "revision")) : 0;
+  const targetWrittenBytes =
+    writtenUpTo(history, compactRevision) + excessBytes + EXTRA_FREE_FRACTION * quotaBytes;
+  const neededRevision =
+    excessBytes > 0 ? Math.ceil(interpolate(history, "writtenBytes", targetWrittenBytes, "revision")) : 0;
   const target = Math.min(Math.max(neededRevision, reliefRevision ?? 0), oldEnough.revision) as Revision;
   return target > Math.max(1, compactRevision) ? target : undefined;
 }
@@ -85,7 +90,10 @@ export function estimateRetainedBytes(history: HistoryState, { keptMs }: SpacePo
 /** Returns the time at which enough history will be old enough for a compaction to free `EXTRA_FREE_FRACTION` of the quota. */
 export function nextCompactableAt(history: HistoryState, { quotaBytes, keptMs }: SpacePolicy): number {
   const targetWrittenBytes = writtenUpTo(history, history.freedRevision) + EXTRA_FREE_FRACTION * quotaBytes;
-  return (history.samples.find(({ writtenBytes }) => writtenBytes >= targetWrittenBytes) ?? history.present).at + keptMs;
+  return (
+    (history.samples.find(({ writtenBytes }) => writtenBytes >= targetWrittenBytes) ?? history.present).at +
+    keptMs
+  );
 }
 
 /**
@@ -143,10 +151,18 @@ function writtenUpTo(history: HistoryState, revision: Revision): number {
 type Axis = "revision" | "writtenBytes";
 
 /** Converts a revision to the bytes written up to it, or the reverse. All revisions between two samples are taken to be equally large. */
-function interpolate({ samples, present }: HistoryState, inputAxis: Axis, value: number, outputAxis: Axis): number {
+function interpolate(
+  { samples, present }: HistoryState,
+  inputAxis: Axis,
+  value: number,
+  outputAxis: Axis,
+): number {
   const next = samples.findIndex((sample) => sample[inputAxis] >= value);
   const from = next === -1 ? samples.at(-1) : samples[next - 1];
   const to = next === -1 ? present : samples[next]!;
   if (from === undefined || to[inputAxis] <= value) return to[outputAxis];
-  return from[outputAxis] + ((to[outputAxis] - from[outputAxis]) * (value - from[inputAxis])) / (to[inputAxis] - from[inputAxis]);
+  return (
+    from[outputAxis] +
+    ((to[outputAxis] - from[outputAxis]) * (value - from[inputAxis])) / (to[inputAxis] - from[inputAxis])
+  );
 }

@@ -38,18 +38,21 @@ describe("what requests cost", () => {
   });
 
   // At each of these sizes the length field grows by one byte.
-  it.each(boundaryValues(2 ** 7, 2 ** 14, 2 ** 20))("counts every byte of a key, a value and both: %i", (size) => {
-    const sizes = [
-      [size, 0],
-      [0, size],
-      [size, size],
-    ] as const;
-    for (const [key, value] of sizes) {
-      const batch = encodeCommandBatch([txn([putOp(key, value)])]);
-      expect(costOfBatch(batch)).toBe(256 + key + value);
-      expect(costOfBatchMax(batch)).toBeGreaterThanOrEqual(costOfBatch(batch));
-    }
-  });
+  it.each(boundaryValues(2 ** 7, 2 ** 14, 2 ** 20))(
+    "counts every byte of a key, a value and both: %i",
+    (size) => {
+      const sizes = [
+        [size, 0],
+        [0, size],
+        [size, size],
+      ] as const;
+      for (const [key, value] of sizes) {
+        const batch = encodeCommandBatch([txn([putOp(key, value)])]);
+        expect(costOfBatch(batch)).toBe(256 + key + value);
+        expect(costOfBatchMax(batch)).toBeGreaterThanOrEqual(costOfBatch(batch));
+      }
+    },
+  );
 
   it("adds up over a batch, and is 0 for one that can't be decoded", () => {
     expect(costOfBatch(encodeCommandBatch([put, put]))).toBe(598);
@@ -62,7 +65,10 @@ describe("what requests cost", () => {
       fc.property(fc.array(ops, { maxLength: 5 }), fc.nat({ max: 5 }), (lists, grants) => {
         const commands = [
           ...lists.map((list) => txn(list.map(([key, value]) => putOp(key, value)))),
-          ...Array.from({ length: grants }, (): RawCommand => ({ kind: "lease-grant", bytes: bytesOfLength(0) })),
+          ...Array.from({ length: grants }, (): RawCommand => ({
+            kind: "lease-grant",
+            bytes: bytesOfLength(0),
+          })),
         ];
         const batch = encodeCommandBatch(commands);
         expect(costOfBatchMax(batch)).toBeGreaterThanOrEqual(costOfBatch(batch));

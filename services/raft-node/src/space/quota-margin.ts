@@ -1,7 +1,12 @@
 import { encodeAlarmRequest, hasQuotaMarginFlag, tryDecode } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { Alarm, AlarmRequest, StoreCondition } from "@quorate/state-machine";
-import { decodeNodeResponse, decodeRawCommandBatch, encodeCommandBatch, type RawCommand } from "@quorate/wire";
+import {
+  decodeNodeResponse,
+  decodeRawCommandBatch,
+  encodeCommandBatch,
+  type RawCommand,
+} from "@quorate/wire";
 import type { Requester } from "../messages/raft-messages";
 import { encodeResults } from "../messages/node-responses";
 
@@ -74,7 +79,9 @@ function withoutAlarms(
     alarms.map((alarm) => ({ kind: "alarm", bytes: encodeAlarmRequest({ action, ...alarm }) }));
   const deactivations = changes("deactivate");
   const activations = changes("activate");
-  const rewritten = commands.flatMap((command) => (mayUseMargin(command) ? [...deactivations, command, ...activations] : [command]));
+  const rewritten = commands.flatMap((command) =>
+    mayUseMargin(command) ? [...deactivations, command, ...activations] : [command],
+  );
   const respond = (bytes: Uint8Array): void => {
     const decoded = decodeNodeResponse(bytes);
     if (decoded.kind === "refused") return requester.respond(bytes);

@@ -58,7 +58,10 @@ export class SpaceAlarm {
   ) {
     this.#condition = dependencies.condition;
     const { quotaBytes } = options;
-    this.margin = new QuotaMargin({ min: CLEAR_BELOW_FRACTION * quotaBytes, max: MARGIN_FACTOR * quotaBytes });
+    this.margin = new QuotaMargin({
+      min: CLEAR_BELOW_FRACTION * quotaBytes,
+      max: MARGIN_FACTOR * quotaBytes,
+    });
   }
 
   /** Retries a refused proposal. */
@@ -121,7 +124,8 @@ export class SpaceAlarm {
   #clearIfBelowQuota(): void {
     const { quotaBytes, alarmClearing } = this.options;
     if (alarmClearing === "manual" || this.#leadership?.established !== true) return;
-    if (this.#proposal !== undefined || this.#condition.storedBytes >= CLEAR_BELOW_FRACTION * quotaBytes) return;
+    if (this.#proposal !== undefined || this.#condition.storedBytes >= CLEAR_BELOW_FRACTION * quotaBytes)
+      return;
     const alarms = this.#spaceAlarms;
     if (alarms.length === 0) return;
     const requests = alarms.map((alarm): AlarmRequest => ({ action: "deactivate", ...alarm }));

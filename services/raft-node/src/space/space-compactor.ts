@@ -191,7 +191,10 @@ export class SpaceCompactor {
   }
 
   get #hasChanged(): boolean {
-    const bytesMin = Math.min(SAMPLE_EVERY.quotaFraction * this.policy.quotaBytes, NOTIFY_FRACTION * this.#freeBytes);
+    const bytesMin = Math.min(
+      SAMPLE_EVERY.quotaFraction * this.policy.quotaBytes,
+      NOTIFY_FRACTION * this.#freeBytes,
+    );
     return Math.abs(this.#size.storedBytes - this.#bytesAtLastCheck) > bytesMin;
   }
 

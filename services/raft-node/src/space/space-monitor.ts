@@ -130,7 +130,8 @@ export class SpaceMonitor {
 
   #changed({ storedBytes, alarms }: StoreCondition): void {
     this.#storedBytes = storedBytes;
-    if (Math.abs(storedBytes - this.#bytesAtLastCheck) > CHECK_EVERY_FRACTION * this.options.quotaBytes) this.#check();
+    if (Math.abs(storedBytes - this.#bytesAtLastCheck) > CHECK_EVERY_FRACTION * this.options.quotaBytes)
+      this.#check();
     this.#log.logAlarmChanges(alarms);
   }
 

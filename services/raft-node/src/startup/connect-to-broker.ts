@@ -9,7 +9,9 @@ import { encodePeerEnvelope, Subjects } from "@quorate/wire";
 import type { ParsedNodeOptions, NodeOptions } from "../options";
 
 export interface BrokerConnectionOptions
-  extends ConnectRetryOptions, Pick<ServiceConnectionOptions, "purpose" | "beforeMove" | "moveWithinMs" | "scope"> {
+  extends
+    ConnectRetryOptions,
+    Pick<ServiceConnectionOptions, "purpose" | "beforeMove" | "moveWithinMs" | "scope"> {
   /** Carries some of the messages without the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
 }

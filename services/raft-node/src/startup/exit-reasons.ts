@@ -15,7 +15,8 @@ import { ThreadStartError } from "../threads/thread-ref";
 const UNUSABLE_PATH_CODES = ["EACCES", "EPERM", "EROFS", "ENOTDIR", "EISDIR", "ENAMETOOLONG"];
 
 /** Matches errors that mean a shortage of descriptors, memory or threads. RocksDB and the loader of its library say so only in their messages. */
-const RESOURCE_SHORTAGE = /ENFILE|ENOMEM|EAGAIN|open files in system|cannot allocate memory|temporarily unavailable/i;
+const RESOURCE_SHORTAGE =
+  /ENFILE|ENOMEM|EAGAIN|open files in system|cannot allocate memory|temporarily unavailable/i;
 
 /** Returns the exit code of a member that can't start. It tells whether another start makes sense. */
 export function startExitCode(error: Error): number {
@@ -55,7 +56,10 @@ function hasCode(error: Error, code: string): boolean {
  * Returns the last log line of a member that can't go on, and its exit code. Errors of other threads arrive as copies
  * without their class.
  */
-export function describeFatalError(context: string, error: Error): { readonly text: string; readonly code: number } {
+export function describeFatalError(
+  context: string,
+  error: Error,
+): { readonly text: string; readonly code: number } {
   const { name, message } = error;
   if (hasCode(error, "storage-full")) return { text: message, code: EXIT.storageFailed };
   if (isDiskFull(error)) {

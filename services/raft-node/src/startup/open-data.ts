@@ -89,8 +89,10 @@ export async function openData(
   const decision: StartDecision = decideStart(options.dataDir, { ...logState, ...state });
   const { incarnation, hardState, repairTarget } = decision;
   const recoveryEntry =
-    options.lineage && (missingRecoveryEntry(options.lineage, lastLogPosition(logState.start).at) as EntryId | undefined);
-  const isRecoveryEntryLater = recoveryEntry !== undefined && recoveryEntry.term > (repairTarget?.at.term ?? 0);
+    options.lineage &&
+    (missingRecoveryEntry(options.lineage, lastLogPosition(logState.start).at) as EntryId | undefined);
+  const isRecoveryEntryLater =
+    recoveryEntry !== undefined && recoveryEntry.term > (repairTarget?.at.term ?? 0);
   return {
     ...state,
     logWriter,
@@ -199,7 +201,8 @@ function logCorruption({ corruptWal, anchor }: OpenedLog, logger: Logger): void 
       logger.error("the write-ahead log is corrupt: intact records after a corrupt one are dropped", {
         ...corruption,
       });
-    else logger.warn("the write-ahead log ends in the middle of a record, as after a crash", { ...corruption });
+    else
+      logger.warn("the write-ahead log ends in the middle of a record, as after a crash", { ...corruption });
   }
   if (anchor.record !== undefined && anchor.corruptSlots > 0)
     logger.warn("one of the two copies of the anchor is corrupt, as after a crash; the other one is used");

@@ -7,7 +7,8 @@ import type { Logger } from "@quorate/telemetry";
 export function repairOverlaidData(dataDir: string, logger: Pick<Logger, "warn">): void {
   for (const path of [join(dataDir, LOG_DIRECTORY), join(dataDir, "state")]) {
     const outcome = repairOverlaidCopy(path);
-    if (typeof outcome === "object") logger.warn(`this database cannot be used: ${outcome.refusal}`, { path });
+    if (typeof outcome === "object")
+      logger.warn(`this database cannot be used: ${outcome.refusal}`, { path });
     if (outcome === "newer")
       logger.warn(
         "an earlier copy was copied over this database. The newer data are whole, and stay in use. To go back to the copy, empty the whole " +

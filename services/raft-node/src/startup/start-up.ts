@@ -158,7 +158,10 @@ function isOnlyVoter({ incoming, outgoing }: Configuration, member: MemberId): b
 
 function missingAnchorError(dataDir: string, corruptSlots: number): StorageCorruptionError {
   const problem = corruptSlots > 0 ? "is corrupt in both of its copies" : "is missing";
-  return corruptionError(dataDir, `the file "anchor" ${problem}, and with it the last term and vote of this member`);
+  return corruptionError(
+    dataDir,
+    `the file "anchor" ${problem}, and with it the last term and vote of this member`,
+  );
 }
 
 function lostEntriesError(dataDir: string, start: LogStart, lost: EntryId): StorageCorruptionError {
@@ -170,7 +173,11 @@ function lostEntriesError(dataDir: string, start: LogStart, lost: EntryId): Stor
   );
 }
 
-function lostStateError(dataDir: string, start: LogStart, { index }: AppliedPosition): StorageCorruptionError {
+function lostStateError(
+  dataDir: string,
+  start: LogStart,
+  { index }: AppliedPosition,
+): StorageCorruptionError {
   return new OnlyCopyError(
     `Cannot start from ${dataDir}: the state is lost or corrupt. It goes up to ${index}, and the log begins after ` +
       `${start.compacted.index}. This member is the only one of its cluster, so no other member can send a snapshot. ` +

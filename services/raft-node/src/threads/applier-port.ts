@@ -259,7 +259,10 @@ function readFeed(record: RecordReader): ApplierReport {
 function packReport(report: ApplierReport): Packed {
   switch (report.kind) {
     case "answers": {
-      const responses = report.responses.map((response) => ({ ...response, bytes: ownBuffer(response.bytes) }));
+      const responses = report.responses.map((response) => ({
+        ...response,
+        bytes: ownBuffer(response.bytes),
+      }));
       return {
         value: { kind: "answers", responses },
         transfer: responses.map(({ bytes }) => bytes.buffer),

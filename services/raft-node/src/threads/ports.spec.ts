@@ -50,7 +50,10 @@ const responded = [
   { index: 4, answerAs: 2n ** 64n - 2n },
   { index: 5, answerAs: undefined, leavesUnread: true },
 ];
-const responds = (size: number) => ({ kind: "answers", responses: [{ index: 5, term: 2, bytes: bytes(size) }] });
+const responds = (size: number) => ({
+  kind: "answers",
+  responses: [{ index: 5, term: 2, bytes: bytes(size) }],
+});
 const [toLog, fromLog] = [LOG_WRITER_CODECS.messages, LOG_WRITER_CODECS.reports];
 const [toApplier, fromApplier] = [APPLIER_CODECS.messages, APPLIER_CODECS.reports];
 
@@ -62,7 +65,11 @@ describe("messages between threads", () => {
     ["a large write", toLog, write({ entries: entries(3, 2 ** 16, RAFT_DEFAULTS.applyBytesMax + 1, 0) })],
     ["a sync", fromLog, { kind: "persisted", id: 9 }],
     ["fetched entries", fromLog, { kind: "fetched", from: 4, entries: entries(5, 6) }],
-    ["entries to apply", toApplier, { kind: "apply", raftTerm: 3, entries: entries(5, 70_000), awaited: responded }],
+    [
+      "entries to apply",
+      toApplier,
+      { kind: "apply", raftTerm: 3, entries: entries(5, 70_000), awaited: responded },
+    ],
     ["a read", toApplier, { kind: "read", id: 1, minIndex: 2, raftTerm: 3, request: bytes(4) }],
     ["a position", fromApplier, applied({})],
     [
@@ -89,7 +96,10 @@ describe("messages between threads", () => {
     ],
     ["a feed without events", fromApplier, { kind: "feed", span, batch: undefined, withoutPrevious: false }],
   ])("carry %s as a record", (_, codec, message) => {
-    expect(carry(codec as ChannelCodec<never>, message)).toEqual({ arrived: shown(message), isCloned: false });
+    expect(carry(codec as ChannelCodec<never>, message)).toEqual({
+      arrived: shown(message),
+      isCloned: false,
+    });
   });
 
   it.each<[string, unknown, unknown]>([

@@ -172,7 +172,12 @@ export function startApplier(
   };
   const { report, failed, filesChanged } = handlers;
   const applier: ApplierThread = new ThreadRef(
-    { name: "applier", entry: join(directory, "applier-thread.js"), data, resourceLimits: heapLimits(budget, 1) },
+    {
+      name: "applier",
+      entry: join(directory, "applier-thread.js"),
+      data,
+      resourceLimits: heapLimits(budget, 1),
+    },
     {
       codecs: APPLIER_CODECS,
       report: (posted) => {

@@ -1,7 +1,13 @@
 import { Worker, type ResourceLimits } from "node:worker_threads";
 import type { ActorRef } from "@quorate/base";
 import { telemetryFailed, type TelemetryPart } from "@quorate/telemetry";
-import { type ChannelCodec, type ChannelEnd, ChannelReceiver, ChannelSender, openThreadChannel } from "./thread-channel";
+import {
+  type ChannelCodec,
+  type ChannelEnd,
+  ChannelReceiver,
+  ChannelSender,
+  openThreadChannel,
+} from "./thread-channel";
 import { ThreadPulse } from "./thread-watchdog";
 
 export interface ThreadOptions {

@@ -40,7 +40,13 @@ type LivenessCounters = Pick<ThreadPulse, "ticks" | "calls">;
 
 /** A watchdog that finds stuck threads. A thread is alive if its timer fires, or if it calls the engine, so a long job that makes progress is no fault. It counts rounds, not time, so a pause of the whole process is one round. */
 export class ThreadWatchdog implements Disposable {
-  readonly #threads: { name: string; pulse: LivenessCounters; last: LivenessCounters; stalledRounds: number; busyRounds: number }[];
+  readonly #threads: {
+    name: string;
+    pulse: LivenessCounters;
+    last: LivenessCounters;
+    stalledRounds: number;
+    busyRounds: number;
+  }[];
   readonly #timer: Timer;
 
   constructor(pulses: Readonly<Record<string, LivenessCounters>>, clock: Clock) {

@@ -9,7 +9,9 @@ describe("the times of revisions", () => {
       [50, 50, 0, 1000],
       [51, 52, 1000, 1500],
     ]);
-    expect(findRevisionTimes(spans, [-1, 1, 50, 51, 53])).toEqual([{ revision: 51, earliest: 1000, latest: 1500 }]);
+    expect(findRevisionTimes(spans, [-1, 1, 50, 51, 53])).toEqual([
+      { revision: 51, earliest: 1000, latest: 1500 },
+    ]);
   });
 
   it("lie between their neighbours if no leader has seen them", () => {

@@ -37,11 +37,16 @@ export function mergeSpans(spans: readonly RevisionSpan[]): RevisionSpan[] {
 }
 
 /** Returns the times that are known. A revision that no span has lies between its neighbours. */
-export function findRevisionTimes(spans: readonly RevisionSpan[], revisions: readonly number[]): RevisionTime[] {
+export function findRevisionTimes(
+  spans: readonly RevisionSpan[],
+  revisions: readonly number[],
+): RevisionTime[] {
   const spansWithStart = spans.filter(([, , earliest]) => earliest > 0);
   return revisions.flatMap((revision) => {
     const index = findFirstSpanFrom(spansWithStart, revision);
-    const earliest = ((spansWithStart[index]?.[0] ?? Infinity) <= revision ? spansWithStart[index] : spansWithStart[index - 1])?.[2];
+    const earliest = (
+      (spansWithStart[index]?.[0] ?? Infinity) <= revision ? spansWithStart[index] : spansWithStart[index - 1]
+    )?.[2];
     const latest = spans[findFirstSpanFrom(spans, revision)]?.[3];
     if (earliest === undefined || latest === undefined) return [];
     // The clocks of two leaders may differ.
@@ -58,7 +63,8 @@ export function newestWrite(
   revision: number,
 ): { readonly earliest: number; readonly latest: number | undefined; readonly isCovered: boolean } {
   const covering = spans[findFirstSpanFrom(spans, revision)];
-  const earliest = spans.findLast(([first, , earliestTime]) => first <= revision && earliestTime > 0)?.[2] ?? 0;
+  const earliest =
+    spans.findLast(([first, , earliestTime]) => first <= revision && earliestTime > 0)?.[2] ?? 0;
   return { earliest, latest: (covering ?? spans.at(-1))?.[3], isCovered: covering !== undefined };
 }
 
@@ -70,7 +76,10 @@ export function spansUpTo(spans: readonly RevisionSpan[], revision: number): Rev
 }
 
 /** Returns how long ago the store had reached the end of each span, oldest first. */
-export function revisionAges(spans: readonly RevisionSpan[], now: number): { revision: Revision; ageMs: number }[] {
+export function revisionAges(
+  spans: readonly RevisionSpan[],
+  now: number,
+): { revision: Revision; ageMs: number }[] {
   let ageMs = Infinity;
   return spans
     .filter(([, last], index) => last !== spans[index + 1]?.[1])

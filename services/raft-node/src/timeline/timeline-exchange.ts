@@ -35,7 +35,10 @@ export class TimelineExchange {
 
   /** Sets the other members. */
   setPeers(ids: readonly MemberId[]): void {
-    const newPeer = (): Peer => ({ polledAt: -Infinity, cursor: { incarnation: -1, change: 0, revision: 0 } });
+    const newPeer = (): Peer => ({
+      polledAt: -Infinity,
+      cursor: { incarnation: -1, change: 0, revision: 0 },
+    });
     this.#peers = new Map(ids.map((id) => [id, this.#peers.get(id) ?? newPeer()]));
   }
 
@@ -55,7 +58,8 @@ export class TimelineExchange {
   tick(pollsOften: boolean): void {
     const now = this.dependencies.clock.now();
     for (const [member, peer] of this.#peers) {
-      if (now - peer.polledAt < (pollsOften || peer.isResponsive !== true ? POLL_MS.often : POLL_MS.usual)) continue;
+      if (now - peer.polledAt < (pollsOften || peer.isResponsive !== true ? POLL_MS.often : POLL_MS.usual))
+        continue;
       peer.polledAt = now;
       this.#poll(member, peer);
     }
@@ -64,15 +68,20 @@ export class TimelineExchange {
   #poll(member: MemberId, peer: Peer): void {
     const { transport, subjects } = this.dependencies;
     const request = this.#request({ after: peer.cursor });
-    transport.request(subjects.node(member, "maintenance"), request, { timeoutMs: RESPONSE_TIMEOUT_MS }, (result) => {
-      peer.isResponsive = result.kind === "answer";
-      if (result.kind !== "answer") return;
-      const response = tryDecode(decodeNodeResponse, result.payload);
-      const [first] = response?.kind === "results" ? response.results : [];
-      const update = first?.ok === true ? parseJsonOrEmpty<TimelineResponse>(decodeUtf8(first.bytes)) : {};
-      this.store.add(update);
-      peer.cursor = update.cursor ?? peer.cursor;
-    });
+    transport.request(
+      subjects.node(member, "maintenance"),
+      request,
+      { timeoutMs: RESPONSE_TIMEOUT_MS },
+      (result) => {
+        peer.isResponsive = result.kind === "answer";
+        if (result.kind !== "answer") return;
+        const response = tryDecode(decodeNodeResponse, result.payload);
+        const [first] = response?.kind === "results" ? response.results : [];
+        const update = first?.ok === true ? parseJsonOrEmpty<TimelineResponse>(decodeUtf8(first.bytes)) : {};
+        this.store.add(update);
+        peer.cursor = update.cursor ?? peer.cursor;
+      },
+    );
   }
 
   #request(query: TimelineQuery): Uint8Array {

@@ -49,7 +49,12 @@ export class Timeline {
   #membership: Membership;
   #leadership: { readonly term: Term; readonly leader: MemberId | undefined } | undefined;
   #leaderless:
-    | { readonly since: number; readonly term: Term; readonly formerLeader?: MemberId | undefined; isRecorded?: true }
+    | {
+        readonly since: number;
+        readonly term: Term;
+        readonly formerLeader?: MemberId | undefined;
+        isRecorded?: true;
+      }
     | undefined;
   /** Set while this member leads: the index of the last entry of earlier terms, and the last revision and time that it has observed since it applied that entry. */
   #leading:
@@ -237,7 +242,8 @@ export class Timeline {
     if (this.#leading !== undefined)
       for (const peer of raft.peers) this.#recordPresence(peer.member, isPeerResponsive(peer));
     else if (isLeaderless)
-      for (const { id } of this.#membership.members) this.#recordPresence(id, this.#exchange.isResponsive(id));
+      for (const { id } of this.#membership.members)
+        this.#recordPresence(id, this.#exchange.isResponsive(id));
     if (this.#leading !== undefined || isLeaderless) this.#recordPresence(this.options.memberId, true);
   }
 
@@ -289,7 +295,8 @@ export class Timeline {
   #recordPresence(member: MemberId, isResponsive: boolean | undefined): void {
     if (isResponsive === undefined || (!isResponsive && !this.#hasStarted(member))) return;
     const now = this.dependencies.wallClock();
-    if (this.#presence.get(member)?.isResponsive !== isResponsive) this.#presence.set(member, { isResponsive, since: now });
+    if (this.#presence.get(member)?.isResponsive !== isResponsive)
+      this.#presence.set(member, { isResponsive, since: now });
     const presence = this.#presence.get(member)!;
     const isLeader = this.#leading !== undefined;
     // Only the leader records its view again after another member has contradicted it. Otherwise two members that see different things would correct each other for ever.

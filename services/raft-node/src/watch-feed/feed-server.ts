@@ -114,7 +114,9 @@ export class FeedServer {
     const { transport, subjects } = this.dependencies;
     this.#subscriptions = [
       transport.subscribe(subjects.node(memberId, "feed"), (message) => this.#renew(message)),
-      transport.subscribe(subjects.node(memberId, "history"), (message) => this.#handleHistoryRequest(message)),
+      transport.subscribe(subjects.node(memberId, "history"), (message) =>
+        this.#handleHistoryRequest(message),
+      ),
       transport.subscribe(subjects.node(memberId, "seat"), (message) => this.#handleElectionRequest(message)),
     ];
   }
@@ -146,7 +148,8 @@ export class FeedServer {
     const headers = traceHeaders(trace);
     for (const subject of withEvents) {
       // The applier may have encoded this batch before it knew what the fan-outs want. Watchers then read the events from history.
-      const isEnough = batch !== undefined && !(withoutPrevious && this.#subscribers.wantsPrevious(subject, now));
+      const isEnough =
+        batch !== undefined && !(withoutPrevious && this.#subscribers.wantsPrevious(subject, now));
       this.#publish(subject, isEnough ? batch : encodeBareBatch(span, traces), headers);
     }
     if (withoutEvents.length > 0) this.#positionBatcher.add(span, traces);
@@ -175,7 +178,8 @@ export class FeedServer {
       note,
       presence,
     } = tryDecode(decodeFeedRequest, payload) ?? {};
-    if (presence !== undefined) return this.dependencies.storeStatusReport?.({ ...presence, kind: "presence" });
+    if (presence !== undefined)
+      return this.dependencies.storeStatusReport?.({ ...presence, kind: "presence" });
     if (note !== undefined) this.dependencies.storeStatusReport?.({ ...note, kind: "fanout" });
     this.#positionBatcher.flush(); // before this fan-out may get events, which come after the delayed positions
     const atOwnSubject = this.#subscribers.renew(ownSubject, events, now, until, !withoutPrev);

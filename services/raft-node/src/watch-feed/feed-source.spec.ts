@@ -24,7 +24,11 @@ function start() {
     if (report.kind === "answer-failed") throw new Error(report.why);
     reports.push(report);
   };
-  const feed = new FeedSource({ state, reports: { tell }, retainedHistory: new RetainedHistory(new VirtualTime()) });
+  const feed = new FeedSource({
+    state,
+    reports: { tell },
+    retainedHistory: new RetainedHistory(new VirtualTime()),
+  });
   /** Puts values of these sizes, and returns the report of the batch. */
   const put = (...valueBytes: readonly number[]): FeedReport | undefined => {
     const before = fixture.machine.position;
@@ -84,7 +88,11 @@ describe("FeedSource", () => {
     fixture.apply([fixture.entry({ kind: "auth", request })]);
     const from = { main: Number.MAX_SAFE_INTEGER as Revision, sub: 0 };
     const query = { from, bytesMax: 1, withPrevious: false } as const;
-    feed.enqueueHistoryRequest({ kind: "history", id: 1, request: encodeHistoryRequest({ ...query, withUsers: true }) });
+    feed.enqueueHistoryRequest({
+      kind: "history",
+      id: 1,
+      request: encodeHistoryRequest({ ...query, withUsers: true }),
+    });
     feed.enqueueHistoryRequest({ kind: "history", id: 2, request: encodeHistoryRequest(query) });
     while (feed.serveNextHistoryRequest());
     const [told, untold] = reports.map((report) => {

@@ -5,8 +5,19 @@ import type { Term } from "@quorate/raft";
 import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
 import { decodeHistoryRequest, encodeFeedBatch, type FeedSpan } from "@quorate/wire";
 import { reportResponseFailure } from "../responses/response-failure";
-import type { ResponseFailedReport, ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
-import { encodeHistory, FEED_EVENTS_MAX, fitsFeed, withoutPreviousValues, withPreviousValues } from "./history";
+import type {
+  ResponseFailedReport,
+  ApplierMessage,
+  FeedMode,
+  FeedReport,
+} from "../messages/applier-messages";
+import {
+  encodeHistory,
+  FEED_EVENTS_MAX,
+  fitsFeed,
+  withoutPreviousValues,
+  withPreviousValues,
+} from "./history";
 import type { RetainedHistory } from "./retained-history";
 import type { AppliedState } from "../disk/applied-state";
 
@@ -59,13 +70,18 @@ export class FeedSource {
     this.#authVersion = authVersion;
     const span = { prevRevision: before.revision, revision, compactRevision, term, authVersion };
     const withEvents = this.hasEvents ? this.#encodeWithEvents(span, applied, traces) : undefined;
-    const batch = withEvents ?? (this.hasEvents ? this.#encodeWithoutEvents(before, span, applied, traces) : undefined);
+    const batch =
+      withEvents ?? (this.hasEvents ? this.#encodeWithoutEvents(before, span, applied, traces) : undefined);
     const withoutPrevious = withEvents !== undefined && this.mode === "events";
     return [{ kind: "feed", span, batch, withoutPrevious, traces }];
   }
 
   /** Encodes the batch with its events. Returns `undefined` if they are too large, so that fan-outs must read them as history. */
-  #encodeWithEvents(span: FeedSpan, applied: AppliedEvents, traces: RevisionTraces | undefined): Uint8Array | undefined {
+  #encodeWithEvents(
+    span: FeedSpan,
+    applied: AppliedEvents,
+    traces: RevisionTraces | undefined,
+  ): Uint8Array | undefined {
     const { view } = this.dependencies.state.stateMachine.current;
     const { prevRevision, revision, compactRevision, term, authVersion } = span;
     const withoutPrevious = this.mode === "events";

@@ -42,7 +42,13 @@ export class FeedSubscribers {
    * @param ownSubject Its own subject, if it has named one.
    * @returns False if it has to read the shared subject.
    */
-  renew(ownSubject: string, wantsEvents: boolean, now: Instant, until: Instant, wantsPrevious = true): boolean {
+  renew(
+    ownSubject: string,
+    wantsEvents: boolean,
+    now: Instant,
+    until: Instant,
+    wantsPrevious = true,
+  ): boolean {
     this.#dropExpired(now);
     const hasCapacity = this.#interests.has(ownSubject) || this.#interests.size < OWN_SUBJECTS_MAX;
     const isOwn = ownSubject !== "" && isAllowedReplySubject(ownSubject) && hasCapacity;

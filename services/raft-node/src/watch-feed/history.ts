@@ -53,7 +53,12 @@ export function encodeHistory(
   const last = from.sub > 0 ? from.main : revision;
   let next = { main: (last + 1) as Revision, sub: 0 };
   let isFirst = true;
-  for (const { event, isInRanges: isWanted } of readRangeEvents(store, from, request.ranges, meter.addScannedRows)) {
+  for (const { event, isInRanges: isWanted } of readRangeEvents(
+    store,
+    from,
+    request.ranges,
+    meter.addScannedRows,
+  )) {
     const { main, sub } = event;
     if (main > last) break;
     if (isWanted) meter.add(event);
@@ -68,7 +73,9 @@ export function encodeHistory(
     isFirst = false;
     if (isWanted) events.push(event);
   }
-  const feedEvents = withPrevious ? withPreviousValues(view, events, compactRevision) : withoutPreviousValues(events);
+  const feedEvents = withPrevious
+    ? withPreviousValues(view, events, compactRevision)
+    : withoutPreviousValues(events);
   return encodeHistoryEvents({ ...head, next, skipped: meter.skipped }, feedEvents);
 }
 

@@ -62,7 +62,10 @@ export class RetainedHistory {
     const before = this.#oldestBatch()?.before;
     const isInBatch = before !== undefined && revision > before.revision;
     this.#recordRead(revision);
-    const retainedFrom = minRevision(isInBatch ? before.compactRevision : undefined, this.#oldestCompaction()?.before);
+    const retainedFrom = minRevision(
+      isInBatch ? before.compactRevision : undefined,
+      this.#oldestCompaction()?.before,
+    );
     return retainedFrom !== undefined && revision >= retainedFrom ? retainedFrom : undefined;
   }
 
@@ -85,8 +88,13 @@ export class RetainedHistory {
   /** Returns the oldest retained compaction, after dropping those that the fan-out has passed or that have expired. */
   #oldestCompaction(): RetainedCompaction | undefined {
     const { neededFrom = Infinity } = this;
-    for (let compaction = this.#compactions.peek(); compaction !== undefined; compaction = this.#compactions.peek()) {
-      if (neededFrom < compaction.after && this.clock.now() - compaction.at < RETAIN_MS_MAX) return compaction;
+    for (
+      let compaction = this.#compactions.peek();
+      compaction !== undefined;
+      compaction = this.#compactions.peek()
+    ) {
+      if (neededFrom < compaction.after && this.clock.now() - compaction.at < RETAIN_MS_MAX)
+        return compaction;
       this.#compactions.shift();
     }
     return undefined;
@@ -96,7 +104,8 @@ export class RetainedHistory {
   #oldestBatch(): RetainedBatch | undefined {
     const now = this.clock.now();
     for (let batch = this.#batches.peek(); batch !== undefined; batch = this.#batches.peek()) {
-      if (now - batch.at < RETAIN_MS_MAX && now - Math.max(batch.at, batch.readAt) < RETAIN_IDLE_MS) return batch;
+      if (now - batch.at < RETAIN_MS_MAX && now - Math.max(batch.at, batch.readAt) < RETAIN_IDLE_MS)
+        return batch;
       this.#batches.shift();
     }
     return undefined;

@@ -21,7 +21,8 @@ export class FormerObjectCleaner {
   /** Call this only while no voter can need any of the objects. */
   delete(witnessKeys: readonly string[]): void {
     const { stores, clock, logger } = this.dependencies;
-    for (const witnessKey of this.#attempts.keys()) if (!witnessKeys.includes(witnessKey)) this.#attempts.delete(witnessKey);
+    for (const witnessKey of this.#attempts.keys())
+      if (!witnessKeys.includes(witnessKey)) this.#attempts.delete(witnessKey);
     for (const witnessKey of witnessKeys) {
       const attempts = this.#attempts.get(witnessKey) ?? { failures: 0, nextAt: -Infinity };
       if (clock.now() < attempts.nextAt) continue;
@@ -31,7 +32,11 @@ export class FormerObjectCleaner {
         attempts.failures += 1;
         if (attempts.failures < ATTEMPTS_MAX)
           attempts.nextAt = clock.now() + backOffMs(BACKOFF, attempts.failures);
-        else logger.warn("can't delete a former object of the witness", { object: witnessKey, why: messageOf(error) });
+        else
+          logger.warn("can't delete a former object of the witness", {
+            object: witnessKey,
+            why: messageOf(error),
+          });
       });
     }
   }

@@ -117,8 +117,10 @@ export class NodeWitness {
       observationOf: (object) => {
         const observation = this.client.lastObservation(object);
         const peerFault = this.#peerFault;
-        const isPeerFaultCurrent = peerFault?.object === object && this.dependencies.clock.now() < peerFault.until;
-        const otherFault = isPeerFaultCurrent && observation?.object?.kind === "open" ? peerFault.why : undefined;
+        const isPeerFaultCurrent =
+          peerFault?.object === object && this.dependencies.clock.now() < peerFault.until;
+        const otherFault =
+          isPeerFaultCurrent && observation?.object?.kind === "open" ? peerFault.why : undefined;
         return { ...observation, failure: this.#ownFailureAt(object) ?? otherFault };
       },
     });
@@ -228,7 +230,8 @@ export class NodeWitness {
     const leads = (): boolean => this.dependencies.status().role === "leader";
     const { clock } = this.dependencies;
     this.announceStop();
-    if (this.#isInUse) await pause(Math.max(0, this.#stopAnnouncedAt! + STOP_TOGETHER_MS - clock.now()), clock);
+    if (this.#isInUse)
+      await pause(Math.max(0, this.#stopAnnouncedAt! + STOP_TOGETHER_MS - clock.now()), clock);
     await this.#awaitConsent();
     const hasLed = leads();
     await transferLeadership();
@@ -242,7 +245,11 @@ export class NodeWitness {
     while (this.#isInUse && this.status !== undefined && clock.now() < deadline) {
       const { leader } = status();
       if (leader === undefined) return;
-      const response = await this.#messages.query(leader, { kind: "witness-stop", member }, electionTimeoutMs);
+      const response = await this.#messages.query(
+        leader,
+        { kind: "witness-stop", member },
+        electionTimeoutMs,
+      );
       if (response?.mayStop !== false) return;
       await pause(POLL_MS, clock);
     }

@@ -194,7 +194,11 @@ export class WitnessChanges {
     const { stores, status, membership } = this.dependencies;
     const contenders = votersThatAreUp(status()).map((voter) => this.#contender(voter, address));
     const prefix = `${this.#newName()}-test`;
-    await stores.use(address, (store, signal) => testStore(store, prefix, contenders, signal), TEST_TIMEOUT_MS);
+    await stores.use(
+      address,
+      (store, signal) => testStore(store, prefix, contenders, signal),
+      TEST_TIMEOUT_MS,
+    );
     this.#hasUntestedVoters = contenders.length < membership().configuration.incoming.length;
   }
 

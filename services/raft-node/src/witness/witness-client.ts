@@ -146,7 +146,11 @@ export class WitnessClient {
     return { object, missed: undefined, failure: undefined };
   }
 
-  #log(object: string, before: WitnessObservation | undefined, { object: stored, missed, failure }: Outcome): void {
+  #log(
+    object: string,
+    before: WitnessObservation | undefined,
+    { object: stored, missed, failure }: Outcome,
+  ): void {
     const { logger, status } = this.dependencies;
     if (failure !== undefined && before?.failure === undefined)
       logger.warn("can't reach the witness", { object, why: failure });

@@ -44,9 +44,15 @@ export class WitnessMessages {
 
   open(): void {
     const { memberId, cluster } = this.options;
-    this.#subscription = serveBootstrapSubject(this.dependencies, memberId, ["witness", ENVELOPE], (envelope, reply) => {
-      if (isSameCluster(envelope.cluster, cluster)) void this.dependencies.respond(envelope.question).then(reply);
-    });
+    this.#subscription = serveBootstrapSubject(
+      this.dependencies,
+      memberId,
+      ["witness", ENVELOPE],
+      (envelope, reply) => {
+        if (isSameCluster(envelope.cluster, cluster))
+          void this.dependencies.respond(envelope.question).then(reply);
+      },
+    );
   }
 
   close(): void {
@@ -65,6 +71,12 @@ export class WitnessMessages {
   ): Promise<WitnessResponse | undefined> {
     const { memberId, cluster } = this.options;
     if (member === memberId) return await this.dependencies.respond(question);
-    return await requestOnBootstrapSubject(this.dependencies, member, { cluster, question }, WITNESS_RESPONSE, withinMs);
+    return await requestOnBootstrapSubject(
+      this.dependencies,
+      member,
+      { cluster, question },
+      WITNESS_RESPONSE,
+      withinMs,
+    );
   }
 }

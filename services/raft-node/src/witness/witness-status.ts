@@ -13,7 +13,9 @@ export interface WitnessKnowledge {
   readonly leading: RaftStatus["witness"];
   /** Why the leader can't give the voters a new object. */
   readonly changeFailure: string | undefined;
-  readonly observationOf: (object: string) => Pick<WitnessObservation, "object" | "missed" | "failure"> | undefined;
+  readonly observationOf: (
+    object: string,
+  ) => Pick<WitnessObservation, "object" | "missed" | "failure"> | undefined;
 }
 
 /** Returns what a voter reports to health, `doctor` and the metrics. */
@@ -26,7 +28,13 @@ export function computeWitnessStatus(knowledge: WitnessKnowledge): WitnessFacts 
   return { ...computeState(knowledge), ...(isBehind && { isBehind }) };
 }
 
-function computeState({ address, configuration, leading, changeFailure, observationOf: seen }: WitnessKnowledge): WitnessFacts {
+function computeState({
+  address,
+  configuration,
+  leading,
+  changeFailure,
+  observationOf: seen,
+}: WitnessKnowledge): WitnessFacts {
   const { incoming, incomingObject, outgoingObject } = configuration;
   // A half that has claimed the outgoing object serves alone until the change has ended. But the change may have ended without this
   // voter, so a claim of the incoming object comes first.

@@ -1,4 +1,12 @@
-import { ByteArena, type ActorRef, type Clock, hexId, type Timer, setAlignedTimer, invariant } from "@quorate/base";
+import {
+  ByteArena,
+  type ActorRef,
+  type Clock,
+  hexId,
+  type Timer,
+  setAlignedTimer,
+  invariant,
+} from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
 import { traceContextOf, type Logger, type TraceContext } from "@quorate/telemetry";
 import {
@@ -241,7 +249,8 @@ export class FeedFollower {
       note: statusReport,
     });
     transport.request(subjects.node(followed, "feed"), request, { timeoutMs: RENEW_TIMEOUT_MS }, (result) => {
-      if (!this.#closed && followed === this.#followed) this.#onRenewalResult(followed, result, requestNumber);
+      if (!this.#closed && followed === this.#followed)
+        this.#onRenewalResult(followed, result, requestNumber);
     });
     if (this.#wantsEvents && followed === this.dependencies.preferredLocalMember?.())
       this.#compareWithLeader(followed, statusReport);
@@ -318,14 +327,19 @@ export class FeedFollower {
     if (preferred === undefined || preferred === this.#followed || !this.#hasNotFailed(preferred)) return;
     this.#failedAt.set(preferred, clock.now()); // until it answers
     const request = encodeFeedRequest({ events: false, ownSubject: "" });
-    transport.request(subjects.node(preferred, "feed"), request, { timeoutMs: RENEW_TIMEOUT_MS }, (result) => {
-      const position = decodePosition(result);
-      if (position?.leader === undefined || position.leader !== this.#directory.leader) return;
-      this.#recordProgress(position);
-      if (position.leader !== preferred && this.#localProgress.timesBehind >= STUCK_RESPONSES) return;
-      this.#failedAt.delete(preferred);
-      this.#leaderChanged();
-    });
+    transport.request(
+      subjects.node(preferred, "feed"),
+      request,
+      { timeoutMs: RENEW_TIMEOUT_MS },
+      (result) => {
+        const position = decodePosition(result);
+        if (position?.leader === undefined || position.leader !== this.#directory.leader) return;
+        this.#recordProgress(position);
+        if (position.leader !== preferred && this.#localProgress.timesBehind >= STUCK_RESPONSES) return;
+        this.#failedAt.delete(preferred);
+        this.#leaderChanged();
+      },
+    );
   }
 
   /** Subscribes to the node's shared feed. The node offers no inbox feed, because it serves many fan-outs already. */
@@ -347,7 +361,9 @@ export class FeedFollower {
     this.#unfollow();
     // The pause avoids a loop of requests when all nodes are gone.
     this.#missedResponses = 0;
-    this.#scheduleRenewal(this.#directory.members.some((member) => !this.#failedAt.has(member)) ? 0 : SEARCH_MS);
+    this.#scheduleRenewal(
+      this.#directory.members.some((member) => !this.#failedAt.has(member)) ? 0 : SEARCH_MS,
+    );
   }
 
   readonly #onFeedBatch = (message: InboundMessage): void => {

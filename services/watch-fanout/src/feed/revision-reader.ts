@@ -59,7 +59,9 @@ export class RevisionReader {
     const member =
       this.#hasLeaderFailed || !linearizable ? (followed() ?? leader()) : (leader() ?? followed());
     if (member === undefined) return this.#requests.pause();
-    const request: HistoryRequest = linearizable ? { ...REVISION_ONLY_REQUEST, linearizable } : REVISION_ONLY_REQUEST;
+    const request: HistoryRequest = linearizable
+      ? { ...REVISION_ONLY_REQUEST, linearizable }
+      : REVISION_ONLY_REQUEST;
     this.#requests.send(member, request, { timeoutMs: QUERY_TIMEOUT_MS }, (response) => {
       const isCurrent = response?.kind === "events" && response.isUnconfirmed !== true;
       this.#hasLeaderFailed = !isCurrent && !this.#hasLeaderFailed;

@@ -54,7 +54,9 @@ export function eventStatus(
       (prefix) => range === undefined || (range.rangeEnd !== undefined && hasAnyPrefix([range.key], prefix)),
     )
     .map((prefix) => prefixEventsSubject(subjects, prefix)!);
-  return only.length > 0 ? { ...on, only } : { event_subjects: "off", reason: OUTSIDE_PREFIXES_REASON, subject };
+  return only.length > 0
+    ? { ...on, only }
+    : { event_subjects: "off", reason: OUTSIDE_PREFIXES_REASON, subject };
 }
 
 /** Parses the key range of a status request. Returns `undefined` for every key. */
@@ -67,7 +69,8 @@ function parseRange(payload: Uint8Array, encoding: JsonEncoding): KeyRange | und
 function subjectOf({ key, rangeEnd }: KeyRange, subjects: Subjects): string {
   if (rangeEnd !== undefined && key.at(-1) !== SLASH)
     throw new JsonRequestError("key: subjects have a wildcard only for keys below a slash, such as jobs/");
-  const subject = rangeEnd === undefined ? keyEventsSubject(subjects, key) : prefixEventsSubject(subjects, key);
+  const subject =
+    rangeEnd === undefined ? keyEventsSubject(subjects, key) : prefixEventsSubject(subjects, key);
   if (subject === undefined) throw new JsonRequestError("key: it is too long for a subject; use a watch");
   return subject;
 }

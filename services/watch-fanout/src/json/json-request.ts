@@ -24,7 +24,9 @@ export function parseResumePosition(text: string): ResumePosition | undefined {
   if (match === null) return undefined;
   const [, revision, events = "0"] = match;
   const position = { revision: Number(revision) as Revision, events: Number(events) };
-  return Number.isSafeInteger(position.revision) && Number.isSafeInteger(position.events) ? position : undefined;
+  return Number.isSafeInteger(position.revision) && Number.isSafeInteger(position.events)
+    ? position
+    : undefined;
 }
 
 /** A watch that a plain NATS client asks for in JSON. */
@@ -96,7 +98,8 @@ function toWatchRequest(json: JsonValue, encoding: JsonEncoding): JsonWatchReque
 
 function parseStartRevision(start: JsonValue | undefined): ResumePosition {
   if (start === undefined || start === null) return FROM_NOW;
-  const position = typeof start === "object" || typeof start === "boolean" ? undefined : parseResumePosition(`${start}`);
+  const position =
+    typeof start === "object" || typeof start === "boolean" ? undefined : parseResumePosition(`${start}`);
   if (position !== undefined) return position;
   throw new JsonRequestError(
     `start_revision: it must be a revision, or the next_revision of a message, not ${describeValue(start)}`,

@@ -107,7 +107,10 @@ export class JsonWatch {
     for (const event of item.events) {
       const json = messageToJson("mvccpb.Event", event, options);
       const revision = Number((json.kv as { mod_revision: string }).mod_revision) as Revision;
-      invariant(revision >= this.#lastEvent.revision, "a watcher gets its events in the order of their revisions");
+      invariant(
+        revision >= this.#lastEvent.revision,
+        "a watcher gets its events in the order of their revisions",
+      );
       const earlier = revision === this.#lastEvent.revision ? this.#lastEvent.events : 0;
       this.#lastEvent = { revision, events: earlier + 1 };
       if (revision === from.revision && earlier < from.events) continue; // the subscriber has it from an earlier watch
@@ -142,7 +145,9 @@ export class JsonWatch {
   get #resumeFields(): { readonly [name: string]: JsonValue } {
     const { watchId } = this.#request;
     const id = watchId === 0n ? {} : { watch_id: `${watchId}` };
-    return this.#resumePosition.revision === 0 ? id : { next_revision: formatResumePosition(this.#resumePosition), ...id };
+    return this.#resumePosition.revision === 0
+      ? id
+      : { next_revision: formatResumePosition(this.#resumePosition), ...id };
   }
 }
 

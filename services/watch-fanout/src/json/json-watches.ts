@@ -125,7 +125,10 @@ export class JsonWatches {
   cancel(hub: WatchHub, stream: StreamId, { code, text }: Refusal): void {
     const active = this.#watches.get(stream);
     if (active === undefined) return;
-    this.#send(active, code === GrpcCode.UNAVAILABLE ? active.watch.endedMessage(text) : active.watch.canceledMessage(text));
+    this.#send(
+      active,
+      code === GrpcCode.UNAVAILABLE ? active.watch.endedMessage(text) : active.watch.canceledMessage(text),
+    );
     this.close(hub, stream);
   }
 
@@ -143,7 +146,10 @@ export class JsonWatches {
       if (item.kind === "compacted") return this.close(hub, stream);
     }
     if (!watch.isFull) return this.dependencies.tell({ kind: "json-sent", stream, sequence });
-    this.#send(active, watch.endedMessage("this watch has sent its share: ask for the rest, from next_revision on"));
+    this.#send(
+      active,
+      watch.endedMessage("this watch has sent its share: ask for the rest, from next_revision on"),
+    );
     this.close(hub, stream);
   }
 

@@ -29,7 +29,11 @@ class Bench {
   }
 
   elect(held: boolean, published = 0): void {
-    this.publisher.onElection(this.hub, { kind: "publisher-election", isElected: held, published: published as Revision });
+    this.publisher.onElection(this.hub, {
+      kind: "publisher-election",
+      isElected: held,
+      published: published as Revision,
+    });
     this.turn();
   }
 

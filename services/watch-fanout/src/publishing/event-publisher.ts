@@ -65,7 +65,8 @@ export class EventPublisher {
 
   /** Called when a new hub begins at `revision`. The first election takes seconds, and the events of that time must not be left out. */
   hubOpened(revision: Revision): void {
-    if (this.#firstFollowedRevision === undefined || revision < this.#firstFollowedRevision) this.#firstFollowedRevision = revision;
+    if (this.#firstFollowedRevision === undefined || revision < this.#firstFollowedRevision)
+      this.#firstFollowedRevision = revision;
   }
 
   /** Stops publishing. The events up to `revision` are not published later either. */

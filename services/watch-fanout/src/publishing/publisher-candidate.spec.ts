@@ -38,7 +38,8 @@ class Bench {
         findLeader: () => undefined,
         published: () => 0 as Revision,
         fanout: {
-          tell: ({ isElected: held }: PublisherElectionMessage) => void this.told.push({ at: this.time.now(), held }),
+          tell: ({ isElected: held }: PublisherElectionMessage) =>
+            void this.told.push({ at: this.time.now(), held }),
         },
       },
     );

@@ -15,7 +15,11 @@ function start(isShort: boolean) {
   bench.deliveries();
   bench.feed([{ ...event("large", 11), bytes: new Uint8Array(1000), headBytes: 1000 }, event("small", 12)]);
   const [clock, goOn] = [new VirtualTime(), jest.fn()];
-  const pace = new DeliveryPacer(TURN_BYTES, { clock, memory: { ...NO_PRESSURE, isUnderPressure: isShort }, scheduleTurn: goOn });
+  const pace = new DeliveryPacer(TURN_BYTES, {
+    clock,
+    memory: { ...NO_PRESSURE, isUnderPressure: isShort },
+    scheduleTurn: goOn,
+  });
   return {
     hub: bench.hub,
     pace,

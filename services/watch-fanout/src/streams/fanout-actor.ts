@@ -102,7 +102,10 @@ export class FanoutActor implements Actor<FanoutMessage> {
     private readonly options: FanoutActorOptions,
     private readonly dependencies: FanoutActorDependencies,
   ) {
-    this.#pacer = new DeliveryPacer(options.deliveryTurnBytes, { ...dependencies, scheduleTurn: () => this.#scheduleTurn() });
+    this.#pacer = new DeliveryPacer(options.deliveryTurnBytes, {
+      ...dependencies,
+      scheduleTurn: () => this.#scheduleTurn(),
+    });
     this.#spans = new FanoutSpans(dependencies.tracer);
     this.#permissions = new WatchPermissions(dependencies.tokens);
     this.#streams = new SubscriberStreams(options, {

@@ -221,7 +221,10 @@ export class SubscriberStreams {
     for (const [id, { application }] of this.#streams) {
       const position = application === undefined ? hub.position(id) : undefined;
       if (position !== undefined) this.dependencies.guard(id, () => this.deliver(hub, position));
-      if (application !== undefined && permissions.checkOpenWatch(application, hub.rangesOf(id)) !== undefined)
+      if (
+        application !== undefined &&
+        permissions.checkOpenWatch(application, hub.rangesOf(id)) !== undefined
+      )
         this.close(id);
     }
     for (const [id, application] of this.#json.applications()) {
@@ -239,11 +242,13 @@ export class SubscriberStreams {
     this.#openedWhileCutOff = isCutOff ? (this.#openedWhileCutOff ?? new Map<StreamId, number>()) : undefined;
     const recentlyOpened = this.#openedWhileCutOff;
     if (recentlyOpened === undefined) return;
-    for (const [id, openedAt] of recentlyOpened) if (clock.now() - openedAt >= CUT_OFF_STREAM_MS) recentlyOpened.delete(id);
+    for (const [id, openedAt] of recentlyOpened)
+      if (clock.now() - openedAt >= CUT_OFF_STREAM_MS) recentlyOpened.delete(id);
     const shouldEnd = (id: StreamId): boolean => !recentlyOpened.has(id) && hub()?.isBehind(id) !== true;
     for (const [id, { application }] of this.#streams)
       if (application !== undefined && shouldEnd(id)) this.close(id);
-    for (const [id] of this.#json.applications()) if (shouldEnd(id)) this.#json.end(hub(), CUT_OFF.text, [id]);
+    for (const [id] of this.#json.applications())
+      if (shouldEnd(id)) this.#json.end(hub(), CUT_OFF.text, [id]);
   }
 
   open(message: OpenMessage): void {
@@ -386,7 +391,9 @@ export class SubscriberStreams {
   /** True if the fan-out is cut off, and all watchers start after its last revision. So does a stream that was ended for that reason. */
   #hasNothingFor(starts: readonly Revision[]): boolean {
     const revision = this.dependencies.hub()?.revision ?? 0;
-    return this.#openedWhileCutOff !== undefined && starts.length > 0 && starts.every((next) => next > revision);
+    return (
+      this.#openedWhileCutOff !== undefined && starts.length > 0 && starts.every((next) => next > revision)
+    );
   }
 
   /** Returns why there can't be a new stream with this id. */

@@ -31,7 +31,9 @@ export function compareWalks(plans: readonly WalkPlan[]): void {
         const [etcd, quorate] = await Promise.all(walks);
 
         for (const cell of SAFE_ADDITIONS.filter((name) => name in etcd))
-          etcd[cell] = etcd[cell]!.map((response) => response.replace("etcdserver: unhealthy cluster", ACCEPTED));
+          etcd[cell] = etcd[cell]!.map((response) =>
+            response.replace("etcdserver: unhealthy cluster", ACCEPTED),
+          );
         expect(quorate).toEqual(etcd);
         expect(Object.keys(quorate)).toEqual(expect.arrayContaining(cellsOf(options)));
       },

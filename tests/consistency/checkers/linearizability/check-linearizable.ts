@@ -77,7 +77,10 @@ export function checkLinearizable(
   }));
   const granted = relevant.flatMap(({ request }) => (request.kind === "grant" ? [request.lease] : []));
   const model = new KeyValueModel(identities, new Set(granted));
-  const parts = partitions([...relevant.map((operation) => maskUnreadValues(operation, identities)), ...expiryOperations]);
+  const parts = partitions([
+    ...relevant.map((operation) => maskUnreadValues(operation, identities)),
+    ...expiryOperations,
+  ]);
   const deadline = performance.now() + limits.timeMsMax;
   let steps = 0;
   let bytes = 0;
@@ -162,9 +165,18 @@ function assertCheckable(
   }
 }
 
-function describeViolation(part: readonly Operation[], furthest: LongestTotalOrder<Operation, KeyValueState>): string {
+function describeViolation(
+  part: readonly Operation[],
+  furthest: LongestTotalOrder<Operation, KeyValueState>,
+): string {
   const { order, state, blocked } = furthest;
-  const stamp: VersionFactory = ({ key, value }) => ({ key, value, createRevision: 0, modRevision: 0, version: 0 });
+  const stamp: VersionFactory = ({ key, value }) => ({
+    key,
+    value,
+    createRevision: 0,
+    modRevision: 0,
+    version: 0,
+  });
   const expected = execute(state.contents, blocked.request, stamp).result;
   return [
     "no order of the operations explains all answers.",

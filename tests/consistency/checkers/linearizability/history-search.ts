@@ -188,7 +188,11 @@ export class HistorySearch<Operation, State> {
       if (first === undefined || first.position > node.position) continue;
       const state = this.model.step(this.#state, first.entry.operation);
       // An operation without an effect here can just as well be left out.
-      if (state === undefined || this.model.equal(state, this.#state) || !this.#isNew(first.entryIndex, state))
+      if (
+        state === undefined ||
+        this.model.equal(state, this.#state) ||
+        !this.#isNew(first.entryIndex, state)
+      )
         continue;
       this.#stack.push({ kind: "unknown", group, node, state: this.#state });
       this.#groups[group]!.used += 1;
@@ -259,7 +263,9 @@ function buildTimeline<Operation>(entries: readonly SearchEntry<Operation>[]): {
 } {
   const moments = entries.flatMap((entry, entryIndex) => [
     { entry, at: entryIndex, time: entry.calledAt, isCall: true },
-    ...(entry.returnedAt === undefined ? [] : [{ entry, at: entryIndex, time: entry.returnedAt, isCall: false }]),
+    ...(entry.returnedAt === undefined
+      ? []
+      : [{ entry, at: entryIndex, time: entry.returnedAt, isCall: false }]),
   ]);
   // At the same time, calls come before returns, because such operations may overlap.
   moments.sort((a, b) => a.time - b.time || Number(b.isCall) - Number(a.isCall));

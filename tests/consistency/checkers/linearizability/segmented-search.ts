@@ -85,7 +85,9 @@ export class SegmentedSearch<Operation, State> {
   }
 }
 
-function splitAtIdleMoments<Operation>(entries: readonly SearchEntry<Operation>[]): SearchEntry<Operation>[][] {
+function splitAtIdleMoments<Operation>(
+  entries: readonly SearchEntry<Operation>[],
+): SearchEntry<Operation>[][] {
   const segments: SearchEntry<Operation>[][] = [];
   let segment: SearchEntry<Operation>[] = [];
   let busyUntil = -Infinity;

@@ -49,7 +49,13 @@ export class VersionIdentities {
     const name = versionKey(key, value);
     const knownRevision = this.#revisions.get(name);
     if (knownRevision !== undefined && knownRevision !== revision)
-      reportViolation("one version has two revisions", { key, value, known: knownRevision, revision, operation });
+      reportViolation("one version has two revisions", {
+        key,
+        value,
+        known: knownRevision,
+        revision,
+        operation,
+      });
     this.#revisions.set(name, revision);
     this.#knownRevisions.add(versionKey(key, revision));
   }

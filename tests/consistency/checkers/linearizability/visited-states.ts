@@ -15,7 +15,9 @@ export class VisitedStates<State> {
       this.#byHash.set(hash, [{ taken: taken.slice(), state }]);
       return true;
     }
-    const isKnown = bucket.some((entry) => sameWords(entry.taken, taken) && this.model.equal(entry.state, state));
+    const isKnown = bucket.some(
+      (entry) => sameWords(entry.taken, taken) && this.model.equal(entry.state, state),
+    );
     if (!isKnown) bucket.push({ taken: taken.slice(), state });
     return !isKnown;
   }

@@ -42,7 +42,9 @@ export function findCycle(graph: DependencyGraph): Cycle | undefined {
   if (components(graph, ALL_KINDS).every(({ size }) => size === 1)) return undefined;
   for (const cycleClass of CYCLE_CLASSES) {
     const dependencies =
-      cycleClass.oneOf === undefined ? shortestCycle(graph, cycleClass.kinds) : shortestCycleWithOne(graph, cycleClass.kinds, cycleClass.oneOf);
+      cycleClass.oneOf === undefined
+        ? shortestCycle(graph, cycleClass.kinds)
+        : shortestCycleWithOne(graph, cycleClass.kinds, cycleClass.oneOf);
     if (dependencies !== undefined) return { cycleClass, dependencies };
   }
   return undefined;

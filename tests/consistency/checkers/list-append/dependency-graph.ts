@@ -30,7 +30,9 @@ export function buildDependencyGraph(
 ): DependencyGraph {
   const writers = new Set([...orders.values()].flatMap((order) => order.writers));
   // Includes transactions with an unknown outcome only if someone has read their elements.
-  const effective = transactions.filter((transaction) => transaction.status === "committed" || writers.has(transaction));
+  const effective = transactions.filter(
+    (transaction) => transaction.status === "committed" || writers.has(transaction),
+  );
   const graph = new Map<ListTransaction, Dependency[]>(effective.map((transaction) => [transaction, []]));
   const dependencies = [
     ...[...orders].flatMap(([key, order]) => writeDependencies(key, order)),

@@ -29,7 +29,9 @@ export function versionOrders(transactions: readonly ListTransaction[]): {
   for (const [key, observations] of Map.groupBy(seenVersions(transactions), ({ version }) => version.key)) {
     for (const observation of observations) anomalies.push(...anomaliesOfVersion(observation, writers));
     anomalies.push(...incompatibleOrders(key, observations));
-    const longest = observations.reduce((a, b) => (b.version.elements.length > a.version.elements.length ? b : a));
+    const longest = observations.reduce((a, b) =>
+      b.version.elements.length > a.version.elements.length ? b : a,
+    );
     const { elements } = longest.version;
     if (anomalies.length === 0)
       orders.set(key, {
@@ -70,14 +72,18 @@ function writersOf(transactions: readonly ListTransaction[]): Map<string, Elemen
   return writers;
 }
 
-function anomaliesOfVersion({ version, by }: SeenVersion, writers: ReadonlyMap<string, ElementWriter>): ListAnomaly[] {
+function anomaliesOfVersion(
+  { version, by }: SeenVersion,
+  writers: ReadonlyMap<string, ElementWriter>,
+): ListAnomaly[] {
   const { key, elements } = version;
   const where = `${by.name} (client ${by.operation.client}) has ${key} = [${elements.join(" ")}]`;
   const anomalies: ListAnomaly[] = [];
   const earlierElements = new Set<string>();
   for (const element of elements) {
     const written = writers.get(elementKey(key, element));
-    if (earlierElements.has(element)) anomalies.push({ kind: "duplicate element", what: `${where}: ${element} twice` });
+    if (earlierElements.has(element))
+      anomalies.push({ kind: "duplicate element", what: `${where}: ${element} twice` });
     else if (written === undefined)
       anomalies.push({ kind: "unknown element", what: `${where}: nobody appended ${element}` });
     else if (written.writer.status === "aborted")

@@ -43,7 +43,8 @@ export class Compactor {
       await this.#client.compact({ revision });
       this.compactions += 1;
     } catch (error) {
-      const isAlreadyCompacted = error instanceof CallError && error.text.includes("required revision has been compacted");
+      const isAlreadyCompacted =
+        error instanceof CallError && error.text.includes("required revision has been compacted");
       if (!isAlreadyCompacted) throw error;
     }
   }

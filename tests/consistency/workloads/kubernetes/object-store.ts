@@ -130,7 +130,8 @@ export class ObjectStore {
       failure: [{ requestRange: { key: Buffer.from(key) } }],
     });
     const [first] = response.responses;
-    if (!response.succeeded) return { done: false, current: first?.responseRange?.kvs?.map(toStoredObject)[0] };
+    if (!response.succeeded)
+      return { done: false, current: first?.responseRange?.kvs?.map(toStoredObject)[0] };
     return { done: true, revision: revisionOf(first?.responsePut ?? first?.responseDeleteRange) };
   }
 }

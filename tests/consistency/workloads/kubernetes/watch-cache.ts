@@ -46,7 +46,9 @@ export class WatchCache {
     for (const object of objects) this.#objects.set(object.key, object);
     this.#initial = new Map(this.#objects);
     this.listRevision = this.#progressRevision = this.#lastEventRevision = revision;
-    this.#watch = new EtcdWatch(options.address, { hasleader: "true" }, (response) => this.#handleResponse(response));
+    this.#watch = new EtcdWatch(options.address, { hasleader: "true" }, (response) =>
+      this.#handleResponse(response),
+    );
     this.#watch.create({
       key: Buffer.from(options.prefix),
       rangeEnd: Buffer.from(prefixEnd(options.prefix)),
@@ -99,7 +101,8 @@ export class WatchCache {
       return;
     }
     for (const event of response.events) this.#apply(event);
-    if (revision < this.#lastEventRevision) this.violations.push(`a response of ${revision} holds later events`);
+    if (revision < this.#lastEventRevision)
+      this.violations.push(`a response of ${revision} holds later events`);
     this.#progressRevision = Math.max(this.#progressRevision, this.#lastEventRevision);
   }
 
@@ -110,7 +113,8 @@ export class WatchCache {
     const isPut = event.type !== mvccpb.Event.EventType.DELETE;
     const isCreate = isPut && Number(kv?.createRevision) === revision;
     const before = this.#objects.get(key);
-    if (revision < this.#lastEventRevision) this.violations.push(`${key}: ${revision} behind ${this.#lastEventRevision}`);
+    if (revision < this.#lastEventRevision)
+      this.violations.push(`${key}: ${revision} behind ${this.#lastEventRevision}`);
     if (revision <= this.#progressRevision)
       this.violations.push(`${key}: ${revision} behind progress ${this.#progressRevision}`);
     if (isCreate && before !== undefined)

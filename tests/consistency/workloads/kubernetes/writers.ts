@@ -57,7 +57,10 @@ async function create(store: ObjectStore, key: string): Promise<AcknowledgedObje
 }
 
 /** Works like GuaranteedUpdate: tries the cached object first, then the one from the store. */
-async function update(store: ObjectStore, cached: StoredObject): Promise<AcknowledgedObjectWrite | undefined> {
+async function update(
+  store: ObjectStore,
+  cached: StoredObject,
+): Promise<AcknowledgedObjectWrite | undefined> {
   for (let object: StoredObject | undefined = cached; object !== undefined;) {
     const value = manifest(object.key, generationOf(object.value) + 1);
     const outcome = await store.update(object.key, value, object.version);
@@ -67,7 +70,10 @@ async function update(store: ObjectStore, cached: StoredObject): Promise<Acknowl
   return undefined;
 }
 
-async function remove(store: ObjectStore, cached: StoredObject): Promise<AcknowledgedObjectWrite | undefined> {
+async function remove(
+  store: ObjectStore,
+  cached: StoredObject,
+): Promise<AcknowledgedObjectWrite | undefined> {
   for (let object: StoredObject | undefined = cached; object !== undefined;) {
     const outcome = await store.delete(object.key, object.version);
     if (outcome.done) return { revision: outcome.revision, key: object.key, value: undefined };

@@ -15,7 +15,9 @@ export type HealableFault = (typeof HEALABLE_FAULTS)[number];
 
 const BROKER_REPLACED_MS = 10_000;
 
-const CORRUPTIONS: Readonly<Record<Exclude<HealableFault, "hang-broker">, Readonly<Record<string, Corruption>>>> = {
+const CORRUPTIONS: Readonly<
+  Record<Exclude<HealableFault, "hang-broker">, Readonly<Record<string, Corruption>>>
+> = {
   "wipe-disk": {
     "no folder": (memberDir) => rmSync(memberDir, { recursive: true }),
     "an empty folder": (memberDir) => {
@@ -83,7 +85,10 @@ async function corruptDisk(
   // A graceful stop leaves other files than a crash.
   await cluster.supervisorOf(name).kill(randomPick(prng, ["SIGKILL", "SIGKILL", "SIGTERM"] as const));
   rmSync(diskCopyPath(cluster, name), { recursive: true, force: true });
-  cpSync(memberDir, diskCopyPath(cluster, name), { recursive: true, filter: (path) => !path.endsWith(".sock") });
+  cpSync(memberDir, diskCopyPath(cluster, name), {
+    recursive: true,
+    filter: (path) => !path.endsWith(".sock"),
+  });
   const applied = order.find((what) => {
     try {
       corruptions[what]!(corruptions === CORRUPTIONS["wipe-disk"] ? memberDir : join(memberDir, "member"));

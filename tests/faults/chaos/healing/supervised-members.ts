@@ -34,7 +34,9 @@ export class SupervisedMembers implements AddressedCluster, AsyncDisposable {
   private constructor(private readonly plan: MemberCluster) {}
 
   static async start(members: number, flags: readonly string[]): Promise<SupervisedMembers> {
-    return SupervisedMembers.supervise(await MemberCluster.plan({ members, flags: [...HEALING_FLAGS, ...flags] }));
+    return SupervisedMembers.supervise(
+      await MemberCluster.plan({ members, flags: [...HEALING_FLAGS, ...flags] }),
+    );
   }
 
   /**
@@ -42,7 +44,10 @@ export class SupervisedMembers implements AddressedCluster, AsyncDisposable {
    *
    * @param wrapCommand Returns the command that runs a member's command on its host.
    */
-  static supervise(plan: MemberCluster, wrapCommand = (_name: string, command: string[]) => command): SupervisedMembers {
+  static supervise(
+    plan: MemberCluster,
+    wrapCommand = (_name: string, command: string[]) => command,
+  ): SupervisedMembers {
     const cluster = new SupervisedMembers(plan);
     for (const name of cluster.members) {
       const supervised = new SupervisedProcess({
@@ -150,7 +155,9 @@ export class SupervisedMembers implements AddressedCluster, AsyncDisposable {
 
   /** A hash reads all of a member's state, so it also finds corruption that nothing else has touched yet. */
   async #compareHashes(): Promise<void> {
-    const revision = Number((await this.withClient(this.members[0]!, (client) => client.status())).header?.revision);
+    const revision = Number(
+      (await this.withClient(this.members[0]!, (client) => client.status())).header?.revision,
+    );
     const hashes = new Set<number>();
     for (const name of this.members) {
       const { header, hash } = await this.withClient(name, (client) =>

@@ -81,7 +81,11 @@ async function promote(address: string, memberId: string): Promise<void> {
   }
 }
 
-function repeatedly(context: NemesisContext, description: string, act: (client: EtcdClient) => Promise<void>): Nemesis {
+function repeatedly(
+  context: NemesisContext,
+  description: string,
+  act: (client: EtcdClient) => Promise<void>,
+): Nemesis {
   const { cluster, prng } = context;
   let isStopped = false;
   let work: Promise<void> = Promise.resolve();

@@ -46,7 +46,9 @@ export function corruption(context: NemesisContext): Nemesis {
       await pause(WRITES_MS);
       await cluster.control("kill", victim!);
       const kind = randomPick(prng, Object.keys(CORRUPTIONS));
-      const description = corruptFiles(CORRUPTIONS[kind]!, cluster.memberDir(victim!)) ? kind : `nothing (no ${kind})`;
+      const description = corruptFiles(CORRUPTIONS[kind]!, cluster.memberDir(victim!))
+        ? kind
+        : `nothing (no ${kind})`;
       await cluster.control("start", victim!);
       return `damaged ${description} of ${victim}`;
     },

@@ -34,7 +34,9 @@ export function powerLoss(context: NemesisContext, target: FaultTarget): Nemesis
 
 /** Makes syncs of one member fail. The member must end, and come back with all synced data. */
 export function fsyncFailure(context: NemesisContext): Nemesis {
-  return diskNemesis(context, "syncs fail", (dir) => failSyncs(dir, { times: randomInteger(context.prng, 1, 3) }));
+  return diskNemesis(context, "syncs fail", (dir) =>
+    failSyncs(dir, { times: randomInteger(context.prng, 1, 3) }),
+  );
 }
 
 /** Makes syncs slow, or lets them hang. */
@@ -67,7 +69,11 @@ export function lyingDisks(context: NemesisContext): Nemesis {
   };
 }
 
-function diskNemesis(context: NemesisContext, description: string, inject: (memberDir: string) => void): Nemesis {
+function diskNemesis(
+  context: NemesisContext,
+  description: string,
+  inject: (memberDir: string) => void,
+): Nemesis {
   const { cluster, prng } = context;
   let names: readonly string[] = [];
   return {

@@ -20,7 +20,11 @@ import {
   encodeMembership,
 } from "../../../../libs/state-machine/src/membership/membership-row";
 import { loadCompaction, loadPosition } from "../../../../libs/state-machine/src/meta-rows";
-import { ANCHOR_SLOT_BYTES, decodeAnchorSlot, encodeAnchorSlot } from "../../../../libs/storage/src/anchor-slot";
+import {
+  ANCHOR_SLOT_BYTES,
+  decodeAnchorSlot,
+  encodeAnchorSlot,
+} from "../../../../libs/storage/src/anchor-slot";
 import { encodeManifest } from "../../../../libs/backup/src/manifest";
 import * as log from "../../../../libs/storage/src/log-rows";
 import {
@@ -163,12 +167,20 @@ export const rowsTargets: readonly FuzzTarget[] = [
     { term: 2 as Term, vote: 3n as MemberId, commit: 9 as LogIndex },
     { term: 2 as Term, vote: undefined, commit: 9 as LogIndex },
   ]),
-  logRow("log-configuration", log.META_KEYS.configuration, log.decodeConfigurationRow, log.encodeConfigurationRow, [
-    configuration,
-  ]),
-  logRow("log-compacted", log.META_KEYS.compacted, (key, row) => log.decodeNumbersRow(key, row, 3), log.encodeNumbersRow, [
-    [1, 2, 3],
-  ]),
+  logRow(
+    "log-configuration",
+    log.META_KEYS.configuration,
+    log.decodeConfigurationRow,
+    log.encodeConfigurationRow,
+    [configuration],
+  ),
+  logRow(
+    "log-compacted",
+    log.META_KEYS.compacted,
+    (key, row) => log.decodeNumbersRow(key, row, 3),
+    log.encodeNumbersRow,
+    [[1, 2, 3]],
+  ),
   {
     // The JSON is read only after its checksum, so it always comes from some version of the program.
     ...logRow(
@@ -271,7 +283,8 @@ export const rowsTargets: readonly FuzzTarget[] = [
   }),
   fuzzTarget({
     name: "export-line",
-    decode: (input) => (((input[0] ?? 0) & 1) === 0 ? decodeHeader : decodeLine)(decodeUtf8(input.subarray(1))),
+    decode: (input) =>
+      (((input[0] ?? 0) & 1) === 0 ? decodeHeader : decodeLine)(decodeUtf8(input.subarray(1))),
     declares: [SyntaxError, ZodError],
     seeds: () => {
       const fields = { createRevision: 2, modRevision: 5, version: 3 };

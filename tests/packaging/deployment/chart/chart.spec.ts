@@ -258,7 +258,9 @@ describe("the members of the chart", () => {
     const five = settingsOf({ ...SECURE, members: { replicas: 5 } });
     const told = Object.values(five).map((text) => ({
       state: /^initial-cluster-state: (.*)$/m.exec(text)![1]!,
-      names: parseInitialCluster(/^initial-cluster: (.*)$/m.exec(text)![1]!).map(({ name }: InitialMember) => name),
+      names: parseInitialCluster(/^initial-cluster: (.*)$/m.exec(text)![1]!).map(
+        ({ name }: InitialMember) => name,
+      ),
     }));
     const names = Object.keys(five).map((file) => file.replace(".yaml", ""));
     expect(told).toEqual([
@@ -440,7 +442,9 @@ describe("the backup agents of the chart", () => {
     for (const [name, text] of Object.entries(programs))
       writeFileSync(join(directory.path, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
     const [shell, ...args] = startOf(agent, "pod-0").command;
-    expect(await run(shell!, args, { timeoutMs: 30_000, environment: { PATH: directory.path } })).toMatchObject({
+    expect(
+      await run(shell!, args, { timeoutMs: 30_000, environment: { PATH: directory.path } }),
+    ).toMatchObject({
       exitCode: 0,
       stdout: "--name=pod-0\n--name=pod-0\n",
       stderr: expect.stringContaining("has ended with 70"),

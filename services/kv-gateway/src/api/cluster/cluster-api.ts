@@ -76,7 +76,11 @@ interface MemberSearch {
 }
 
 /** Returns a response header without a revision, as in etcd's responses that aren't about keys. */
-function toResponseHeader({ clusterId, memberId, term }: NodeStatus): etcdserverpb.ResponseHeader.$Properties {
+function toResponseHeader({
+  clusterId,
+  memberId,
+  term,
+}: NodeStatus): etcdserverpb.ResponseHeader.$Properties {
   return { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm: term };
 }
 

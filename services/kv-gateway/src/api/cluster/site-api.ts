@@ -59,7 +59,8 @@ export class SiteApi {
     if (pendingCount === 0) return done(undefined);
     for (const member of members)
       queries.status(member, NODE_TIMEOUT_MS, (status) => {
-        if (status !== undefined && (mostUpToDate === undefined || isMoreUpToDate(status, mostUpToDate))) mostUpToDate = status;
+        if (status !== undefined && (mostUpToDate === undefined || isMoreUpToDate(status, mostUpToDate)))
+          mostUpToDate = status;
         pendingCount -= 1;
         if (pendingCount === 0) done(mostUpToDate?.memberId);
       });
@@ -81,7 +82,8 @@ function parseSiteRequest(bytes: Uint8Array, isFailover: boolean): SiteChangeReq
 function toSiteOutcome(bytes: Uint8Array): CallOutcome {
   const result = tryDecode(decodeSiteResult, bytes);
   if (result === undefined) return TIMED_OUT;
-  if ("refusal" in result) return { kind: "failed", failure: definiteFailure("site-refused", result.refusal) };
+  if ("refusal" in result)
+    return { kind: "failed", failure: definiteFailure("site-refused", result.refusal) };
   const { voters, notes, clusterId } = result;
   return {
     kind: "ok",

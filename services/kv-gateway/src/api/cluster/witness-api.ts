@@ -38,7 +38,9 @@ export class WitnessApi {
       (outcome) => {
         if (outcome.kind === "failed") return done(outcome);
         done(
-          outcome.bytes.length === 0 ? { kind: "ok", bytes: EMPTY_BYTES } : refused(decodeUtf8(outcome.bytes)),
+          outcome.bytes.length === 0
+            ? { kind: "ok", bytes: EMPTY_BYTES }
+            : refused(decodeUtf8(outcome.bytes)),
         );
       },
     );

@@ -115,7 +115,10 @@ export class InspectionApi {
           definiteFailure("too-many-revisions", `quorate: ask for ${TIMED_REVISIONS_MAX} revisions at most`),
         ),
       );
-    else this.#respondFromTimelines({ revisions }, done, (statuses) => ({ times: mergeRevisionTimes(statuses) }));
+    else
+      this.#respondFromTimelines({ revisions }, done, (statuses) => ({
+        times: mergeRevisionTimes(statuses),
+      }));
     return undefined;
   };
 
@@ -160,8 +163,11 @@ export class InspectionApi {
   async countQueues(): Promise<void> {
     const { maintenance, wallClock } = this.dependencies;
     const outcome = await new Promise<CallOutcome>((resolve) =>
-      maintenance.sendQuery({ kind: "queues" }, { timeoutMs: QUEUE_COUNT_TIMEOUT_MS, requireLeader: false }, (response) =>
-        resolve(response.kind === "ok" ? { ...response, bytes: copyBytes(response.bytes) } : response),
+      maintenance.sendQuery(
+        { kind: "queues" },
+        { timeoutMs: QUEUE_COUNT_TIMEOUT_MS, requireLeader: false },
+        (response) =>
+          resolve(response.kind === "ok" ? { ...response, bytes: copyBytes(response.bytes) } : response),
       ),
     );
     this.#queueFailures = outcome.kind === "ok" ? 0 : this.#queueFailures + 1;
@@ -197,7 +203,9 @@ export class InspectionApi {
     const knownIds = new Set([...directory.all, ...this.#members.map(({ id }) => id)]);
     const statuses = await this.#queryStatuses([...knownIds]);
     this.#members = mostUpToDateStatus(statuses)?.members ?? this.#members;
-    const newMemberStatuses = await this.#queryStatuses(this.#members.map(({ id }) => id).filter((id) => !knownIds.has(id)));
+    const newMemberStatuses = await this.#queryStatuses(
+      this.#members.map(({ id }) => id).filter((id) => !knownIds.has(id)),
+    );
     const overview = buildOverview(this.#members, [...statuses, ...newMemberStatuses], wallClock());
     // Without any member no fan-out can work, and that is not its fault.
     const watchFault = statuses.length === 0 ? undefined : await watchProbe;
@@ -210,7 +218,14 @@ export class InspectionApi {
     this.#broker = transport.broker?.() ?? this.#broker;
     const lostBroker = isWithoutBroker &&
       this.#broker && { ...this.#broker, name: brokerDisplayName(this.#broker.name) };
-    const details = { ...overview.details, quotas: quotas.mostUtilized, queues, services, activity, lostBroker };
+    const details = {
+      ...overview.details,
+      quotas: quotas.mostUtilized,
+      queues,
+      services,
+      activity,
+      lostBroker,
+    };
     const lineage = summarizeLineage(this.dependencies.lineage());
     return {
       ...overview,

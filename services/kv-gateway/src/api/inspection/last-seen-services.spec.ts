@@ -1,4 +1,9 @@
-import { mergeActivity, type MemberOverview, type MemberState, type StatusReports } from "@quorate/inspection";
+import {
+  mergeActivity,
+  type MemberOverview,
+  type MemberState,
+  type StatusReports,
+} from "@quorate/inspection";
 import type { StatusReportWithAge } from "@quorate/wire";
 import { buildOverview } from "./overview";
 import { LastSeenServices } from "./last-seen-services";

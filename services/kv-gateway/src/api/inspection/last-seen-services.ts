@@ -81,7 +81,11 @@ export class LastSeenServices {
   }
 
   /** Returns the services that appear in the status reports, and those that have recently become unresponsive. */
-  services(reports: readonly StatusReportWithAge[], members: readonly MemberOverview[], time: number): ServiceOverview[] {
+  services(
+    reports: readonly StatusReportWithAge[],
+    members: readonly MemberOverview[],
+    time: number,
+  ): ServiceOverview[] {
     const separate = new SeparateServices(reports);
     const reported = listReportedServices(separate.currentReports, separate.running, time);
     const lacksPresence = (seen: SeenService): boolean =>
@@ -101,7 +105,8 @@ export class LastSeenServices {
       const { service, lastSeenAt: at } = seen;
       // Only an idle gateway leaves its status report unchanged for seconds.
       const hasStopped = missing.includes(seen) || (service.kind !== "gateway" && time - at > 1000);
-      const isUnresponsive = time - at > UNRESPONSIVE_AFTER_MS[service.kind] || (down.has(service.name) && hasStopped);
+      const isUnresponsive =
+        time - at > UNRESPONSIVE_AFTER_MS[service.kind] || (down.has(service.name) && hasStopped);
       // A broker is reported only by the services that use it. So nothing shows whether an unused broker is down.
       if (isUnresponsive && service.kind === "broker" && !(seen.isEmbeddedBroker && down.has(service.name)))
         return { ...service, work: "used by no service" };
@@ -153,7 +158,11 @@ function describes(presence: Presence, { service, process }: SeenService): boole
 }
 
 /** Lists the gateways, fan-outs, brokers and backup agents that appear in the status reports. */
-function listReportedServices(reports: readonly StatusReportWithAge[], running: readonly Presence[], time: number): SeenService[] {
+function listReportedServices(
+  reports: readonly StatusReportWithAge[],
+  running: readonly Presence[],
+  time: number,
+): SeenService[] {
   const gateways = parseNewestReports("gateway", reports);
   const fanouts = parseNewestReports("fanout", reports);
   const agents = parseNewestReports("backups", reports).slice(0, 1);
@@ -177,7 +186,9 @@ function listReportedServices(reports: readonly StatusReportWithAge[], running: 
       toSeenService(report, {
         kind: "gateway",
         name: report.name,
-        ...(report.clientUrls.length && { address: formatUrlsWithHost(report.clientUrls, report.process.host) }),
+        ...(report.clientUrls.length && {
+          address: formatUrlsWithHost(report.clientUrls, report.process.host),
+        }),
         work: formatCount(report.watchers, "gRPC or HTTP watcher"),
       }),
     ),
@@ -191,7 +202,9 @@ function listReportedServices(reports: readonly StatusReportWithAge[], running: 
     ...[...Map.groupBy(brokerConnections, ({ name }) => name).values()].map((connections) => {
       const { name, version, ageSeconds } = connections[0]!;
       const address = applicationAddressOf(connections[0]!, gateways);
-      const users = connections.filter((each) => 1000 * each.ageSeconds <= UNRESPONSIVE_AFTER_MS.broker).length;
+      const users = connections.filter(
+        (each) => 1000 * each.ageSeconds <= UNRESPONSIVE_AFTER_MS.broker,
+      ).length;
       const work = `used by ${formatCount(users, "service")}`;
       const service = {
         kind: "broker",
@@ -235,7 +248,8 @@ function applicationAddressOf(
 function isSuccessor(next: SeenService, old: SeenService): boolean {
   const isLate = next.lastSeenAt - old.lastSeenAt > UNRESPONSIVE_AFTER_MS[old.service.kind];
   return (
-    serviceKey(next.service) === serviceKey(old.service) && (isLate || (next.service.startedAt ?? 0) > old.lastSeenAt + 1000)
+    serviceKey(next.service) === serviceKey(old.service) &&
+    (isLate || (next.service.startedAt ?? 0) > old.lastSeenAt + 1000)
   );
 }
 

@@ -30,7 +30,11 @@ export function buildOverview(
   // A deposed leader may not know of its successor yet.
   const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);
   const spares = parseNewestReports("machine", mostUpToDateStatus(statuses)?.notes ?? [])[0]?.spares ?? [];
-  const { absences = {}, silentMs = {}, standbys = {} } = parseNewestReports("machine", leader?.notes ?? [])[0] ?? {};
+  const {
+    absences = {},
+    silentMs = {},
+    standbys = {},
+  } = parseNewestReports("machine", leader?.notes ?? [])[0] ?? {};
   const memberOverviews = members.map(({ id, name, clientUrls, peerUrls, role, isStandby }) => {
     const status = statuses.find(({ memberId }) => memberId === id);
     const unresponsiveMs = status ? undefined : silentMs[hexId(id)];

@@ -29,7 +29,11 @@ describe("QuotaSampler", () => {
     );
     sampler.start();
     clock.advance(20_000);
-    expect([sampler.mostUtilized.length, pages, [...sampler.peakUtilization]]).toEqual([100, 20, [["keys", 0.9999]]]);
+    expect([sampler.mostUtilized.length, pages, [...sampler.peakUtilization]]).toEqual([
+      100,
+      20,
+      [["keys", 0.9999]],
+    ]);
     expect(sampler.mostUtilized[0]).toEqual({
       kind: "prefix",
       name: "9999/",

@@ -7,7 +7,12 @@ const MINUTE = 60_000;
 const NOW = 1000 * MINUTE;
 
 /** A gateway that ran from so many minutes ago until so many minutes ago. */
-function ran(name: string, from: number, to: number, more: Partial<StatusReports["presence"]> = {}): StatusReportWithAge {
+function ran(
+  name: string,
+  from: number,
+  to: number,
+  more: Partial<StatusReports["presence"]> = {},
+): StatusReportWithAge {
   const json = JSON.stringify({
     kind: "gateway",
     name,

@@ -28,7 +28,9 @@ export class SeparateServices {
   constructor(private readonly reports: readonly StatusReportWithAge[]) {
     // The last two status reports of a service may have the same age, so the age alone can't show that it has stopped.
     const stopped = new Set(
-      reports.filter((report) => parseNewestReports("presence", [report])[0]?.hasStopped).map(({ sender }) => sender),
+      reports
+        .filter((report) => parseNewestReports("presence", [report])[0]?.hasStopped)
+        .map(({ sender }) => sender),
     );
     this.all = newestReports("presence", reports).map((report) => ({
       ...parseNewestReports("presence", [report])[0]!,

@@ -13,7 +13,12 @@ function processAt(host: string, broker = "b1"): ProcessFacts {
   };
 }
 
-function note(kind: StatusReportWithAge["kind"], process: ProcessFacts, ageMs = 0, more: object = {}): StatusReportWithAge {
+function note(
+  kind: StatusReportWithAge["kind"],
+  process: ProcessFacts,
+  ageMs = 0,
+  more: object = {},
+): StatusReportWithAge {
   const json = JSON.stringify({ name: process.host, process, ...more });
   return { sender: `${kind} ${process.host}`, kind, json, ageMs };
 }
@@ -36,7 +41,8 @@ function member(name: string, ageMs = 0): StatusReportWithAge[] {
   return [note("machine", process), note("gateway", process, ageMs), note("fanout", process, ageMs)];
 }
 
-const count = (...notes: StatusReportWithAge[][]): ServiceCounts => countServices(new SeparateServices(notes.flat()));
+const count = (...notes: StatusReportWithAge[][]): ServiceCounts =>
+  countServices(new SeparateServices(notes.flat()));
 
 describe("the counts of services", () => {
   const g1 = separate("gateway", processAt("g1"));

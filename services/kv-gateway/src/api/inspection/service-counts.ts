@@ -1,5 +1,10 @@
 // Counts the services on which the cluster's fault tolerance rests. The list of services waits for 5 to 13 seconds before it calls one unresponsive, because a false alarm is costly. Here a false promise is the costly error, so a service stops counting as soon as one report is overdue.
-import { DEVELOPMENT_BROKER, PRESENCE_INTERVAL_MS, type ProcessFacts, type ServiceCounts } from "@quorate/inspection";
+import {
+  DEVELOPMENT_BROKER,
+  PRESENCE_INTERVAL_MS,
+  type ProcessFacts,
+  type ServiceCounts,
+} from "@quorate/inspection";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import { parseNewestReports, newestReports } from "./status-reports";
 import { isSameProcess, type SeparateServices } from "./separate-services";
@@ -10,7 +15,9 @@ const OVERDUE_MS = 1.5 * PRESENCE_INTERVAL_MS;
 export function countServices({ running, all, currentReports }: SeparateServices): ServiceCounts {
   const present = running.filter(({ ageMs }) => ageMs <= OVERDUE_MS);
   // A member creates its machine report when it responds, so each of these members is alive.
-  const members = currentReports.flatMap((report) => parseNewestReports("machine", [report])[0]?.process ?? []);
+  const members = currentReports.flatMap(
+    (report) => parseNewestReports("machine", [report])[0]?.process ?? [],
+  );
   /** Returns the live processes without a presence report. A member's own services send none, and that of a separate service may not have arrived yet. */
   const withoutPresence = (kind: "gateway" | "fanout"): ProcessFacts[] =>
     newestReports(kind, currentReports)

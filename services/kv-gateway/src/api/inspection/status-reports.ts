@@ -5,7 +5,10 @@ import type { StatusReportWithAge } from "@quorate/wire";
 const PARSE_CACHE = new WeakMap<StatusReportWithAge, unknown>();
 
 /** Returns the newest status report of each sender, newest first. Several members may have reports of one sender. */
-export function newestReports(kind: keyof StatusReports, reports: readonly StatusReportWithAge[]): StatusReportWithAge[] {
+export function newestReports(
+  kind: keyof StatusReports,
+  reports: readonly StatusReportWithAge[],
+): StatusReportWithAge[] {
   const sorted = reports.filter((report) => report.kind === kind).sort((a, b) => a.ageMs - b.ageMs);
   return [...Map.groupBy(sorted, ({ sender }) => sender).values()].map(([newest]) => newest!);
 }
@@ -26,7 +29,9 @@ const FANOUT_REPORT_SECONDS_MAX = 3;
 
 /** Adds up the watchers of NATS clients in the status reports of the fan-outs. */
 export function countNatsWatchers(reports: readonly StatusReportWithAge[]): NamedWatchers[] {
-  const current = parseNewestReports("fanout", reports).filter(({ ageSeconds }) => ageSeconds <= FANOUT_REPORT_SECONDS_MAX);
+  const current = parseNewestReports("fanout", reports).filter(
+    ({ ageSeconds }) => ageSeconds <= FANOUT_REPORT_SECONDS_MAX,
+  );
   return topWatchers(current.flatMap(({ natsWatchers }) => natsWatchers));
 }
 

@@ -9,7 +9,9 @@ import type { StatusWithTimeline } from "@quorate/wire";
 
 /** Puts the events of all members together, so that it doesn't matter which of them has seen one. */
 export function mergeEvents(statuses: readonly StatusWithTimeline[], isRoot: boolean): ClusterEvent[] {
-  return visibleEvents(mergeEventRecords(parseTimelines(statuses).flatMap(({ events = [] }) => events)), { isRoot });
+  return visibleEvents(mergeEventRecords(parseTimelines(statuses).flatMap(({ events = [] }) => events)), {
+    isRoot,
+  });
 }
 
 /** Returns the narrowest time that a member knows for each revision, by rising revision. */

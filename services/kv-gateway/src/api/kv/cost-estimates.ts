@@ -10,7 +10,10 @@ export function countIgnoreValuePuts(request: KeyRequest): number {
 /** Counts the compares over ranges, each of which may read any number of keys. */
 export function countRangeCompares(request: KeyRequest): number {
   if (!("compare" in request)) return 0;
-  let ranges = Math.max(sumOf(request.success, countRangeCompares), sumOf(request.failure, countRangeCompares));
+  let ranges = Math.max(
+    sumOf(request.success, countRangeCompares),
+    sumOf(request.failure, countRangeCompares),
+  );
   for (const compare of request.compare) if (!isSingleKey(compare)) ranges += 1;
   return ranges;
 }

@@ -104,10 +104,21 @@ export class HistoryGuard {
       const reserveFraction = remainingBytes / reserveBytes;
       if (reserveFraction < 1 && wouldCompactionHelp(historyBytes, space.quotaBytes)) {
         const isOffender =
-          isLargeWriter(this.#recentByClient.totalsFor(client, prefix), bytes, remainingBytes, reserveFraction) ||
+          isLargeWriter(
+            this.#recentByClient.totalsFor(client, prefix),
+            bytes,
+            remainingBytes,
+            reserveFraction,
+          ) ||
           (host !== undefined &&
-            isPartOfFlood(this.#recentByHost.totalsFor(host, prefix), bytes, remainingBytes, reserveFraction));
-        if (isOffender || isTooLarge(bytes, remainingBytes, reserveFraction)) return this.#refusal(space, prefix, isOffender);
+            isPartOfFlood(
+              this.#recentByHost.totalsFor(host, prefix),
+              bytes,
+              remainingBytes,
+              reserveFraction,
+            ));
+        if (isOffender || isTooLarge(bytes, remainingBytes, reserveFraction))
+          return this.#refusal(space, prefix, isOffender);
       }
       this.#recentByClient.add(client, prefix, bytes);
       if (host !== undefined) this.#recentByHost.add(host, prefix, bytes);
@@ -120,7 +131,10 @@ export class HistoryGuard {
   ended({ pendingBytes: bytes }: RoutedCall, outcome: CallOutcome | undefined): void {
     if (bytes === 0) return;
     const { tracker, newestSeen } = this.routing;
-    if (outcome?.kind === "ok" && bytes > UNREPORTED_FRACTION_MIN * (tracker.storeSpace?.freeBytes ?? Infinity))
+    if (
+      outcome?.kind === "ok" &&
+      bytes > UNREPORTED_FRACTION_MIN * (tracker.storeSpace?.freeBytes ?? Infinity)
+    )
       this.#unreportedWrites.push({ bytes, revision: newestSeen.revision, completedAt: this.clock.now() });
     else this.#pendingBytes -= bytes;
   }
@@ -131,7 +145,11 @@ export class HistoryGuard {
     if (space === undefined) return;
     const { rewrittenBytes: bytes } = call;
     this.#pendingBytes += bytes;
-    this.#unreportedWrites.push({ bytes, revision: this.routing.newestSeen.revision, completedAt: this.clock.now() });
+    this.#unreportedWrites.push({
+      bytes,
+      revision: this.routing.newestSeen.revision,
+      completedAt: this.clock.now(),
+    });
     if (space.historyBytes + this.#pendingBytes <= space.freeBytes - this.#pendingBytes) return;
     const [client, host] = writerNames(flowOfSender(call));
     const prefix = this.#prefixes.nameOf(call.key);
@@ -177,7 +195,12 @@ function writerNames([userOrHost, connection]: FlowKey): readonly [client: strin
  *
  * @param reserveFraction The fraction of the reserve that would be left.
  */
-function isLargeWriter(written: WriteTotals, bytes: number, remainingBytes: number, reserveFraction: number): boolean {
+function isLargeWriter(
+  written: WriteTotals,
+  bytes: number,
+  remainingBytes: number,
+  reserveFraction: number,
+): boolean {
   if (written.prefixBytes + bytes > remainingBytes) return true;
   // A client may spread its writes over many prefixes, so that none stands out. Its total counts then, but it is refused only under the
   // prefixes that get at least half of its average.
@@ -186,14 +209,29 @@ function isLargeWriter(written: WriteTotals, bytes: number, remainingBytes: numb
 }
 
 /** A host may spread a flood over many connections. Writes that are much smaller than the flood's are taken to be another program's. */
-function isPartOfFlood(hostWrites: WriteTotals, bytes: number, remainingBytes: number, reserveFraction: number): boolean {
+function isPartOfFlood(
+  hostWrites: WriteTotals,
+  bytes: number,
+  remainingBytes: number,
+  reserveFraction: number,
+): boolean {
   const { prefixBytes, prefixWrites } = hostWrites;
-  return reserveFraction < SECOND_STAGE_FRACTION && prefixBytes > remainingBytes && 2 * bytes * prefixWrites >= prefixBytes;
+  return (
+    reserveFraction < SECOND_STAGE_FRACTION &&
+    prefixBytes > remainingBytes &&
+    2 * bytes * prefixWrites >= prefixBytes
+  );
 }
 
 /** Whether a write exceeds the size limit for all clients. This limit protects the reserve when no single offender is found. */
 function isTooLarge(bytes: number, remainingBytes: number, reserveFraction: number): boolean {
-  return bytes > Math.max(RESERVE_WRITE_BYTES * reserveFraction ** 6, Math.min(WRITE_LIMIT_FLOOR.bytes, WRITE_LIMIT_FLOOR.fractionMax * remainingBytes));
+  return (
+    bytes >
+    Math.max(
+      RESERVE_WRITE_BYTES * reserveFraction ** 6,
+      Math.min(WRITE_LIMIT_FLOOR.bytes, WRITE_LIMIT_FLOOR.fractionMax * remainingBytes),
+    )
+  );
 }
 
 /** Estimates the space that a write takes in the store. A small value is stored twice until its event is compacted. */

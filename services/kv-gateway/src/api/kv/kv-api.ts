@@ -157,7 +157,11 @@ export class KvApi implements SliceReader {
   }
 
   /** Delays the response to a compaction until the member has deleted the compacted revisions. */
-  #afterPhysicalCompaction(revision: Revision, context: CallContext, done: ResponseCallback): ResponseCallback {
+  #afterPhysicalCompaction(
+    revision: Revision,
+    context: CallContext,
+    done: ResponseCallback,
+  ): ResponseCallback {
     const { clock, maintenance } = this.dependencies;
     const startedAt = clock.now();
     return (outcome) => {
@@ -169,7 +173,12 @@ export class KvApi implements SliceReader {
     };
   }
 
-  #readTxn(request: TxnRequest, bytes: Uint8Array, context: CallContext, done: ResponseCallback): Abandonable {
+  #readTxn(
+    request: TxnRequest,
+    bytes: Uint8Array,
+    context: CallContext,
+    done: ResponseCallback,
+  ): Abandonable {
     const { readers } = this.dependencies;
     if (!readsRanges(request)) return this.#sendReadTxn(readers, { request, bytes, context }, done);
     let retry: ReadCall | undefined;
@@ -217,7 +226,8 @@ export class KvApi implements SliceReader {
     if (ignoreValuePuts > 0) {
       // A put with `ignore_value` stores a value again whose size is known only from the response. So its limits are checked as late as possible, when it is sent and the responses to earlier such puts have been counted.
       call.checkBeforeSend = () => this.#checkLimits(call, context, addsData);
-      const isNearLimit = history.isNearlyFull || rates?.appliesTo(toPutOrTxnOp(request), context.caller) === true;
+      const isNearLimit =
+        history.isNearlyFull || rates?.appliesTo(toPutOrTxnOp(request), context.caller) === true;
       const isSmallLikely = ignoreValuePuts === 1 && !isNearLimit;
       // Near a limit, a batch of such writes could exceed it, so each costs a full batch.
       call.assumedCostUnlessCheap = isNearLimit ? BATCH_COST.max : call.assumedCost + ASSUMED_COST;

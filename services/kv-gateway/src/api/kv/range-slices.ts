@@ -1,6 +1,12 @@
 import { releaseBuffer } from "@quorate/base";
 import type { KeyRange, RangeRequest } from "@quorate/mvcc";
-import { DecodeError, etcdserverpb, splitRangeResponse, type RangeEnd, type RangePage } from "@quorate/protocol";
+import {
+  DecodeError,
+  etcdserverpb,
+  splitRangeResponse,
+  type RangeEnd,
+  type RangePage,
+} from "@quorate/protocol";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import type { Abandonable, CallContext } from "../../call/api-method";
 import { definiteFailure, type RequestFailure } from "../../call/request-failure";

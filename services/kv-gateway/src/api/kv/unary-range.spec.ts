@@ -216,7 +216,8 @@ describe("a Range whose response comes in slices", () => {
 
   it("stops and frees its memory when the caller leaves", () => {
     const { ask, range, store, nodes, time } = build(100, 10, 3000);
-    for (const node of nodes) node.read = (read) => (store.requests.length < 3 ? store.read(read) : undefined);
+    for (const node of nodes)
+      node.read = (read) => (store.requests.length < 3 ? store.read(read) : undefined);
     ask({}, () => undefined)!.abandon();
     const asked = store.requests.length;
     for (const node of nodes) node.read = store.read;

@@ -8,7 +8,12 @@ import {
   type RangeEnd,
 } from "@quorate/protocol";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
-import { type ResponseBudget, type MemoryReservation, type ResponseRefusal, respondWithReservation } from "../response-budget";
+import {
+  type ResponseBudget,
+  type MemoryReservation,
+  type ResponseRefusal,
+  respondWithReservation,
+} from "../response-budget";
 import {
   type ResponseCallback,
   RESPONSE_BYTES_MAX,
@@ -94,7 +99,9 @@ export class UnaryRange implements Abandonable {
   /** Returns how many more bytes the connection may use for joined responses. */
   #connectionAllowance(): number {
     const { responseBudget } = this.dependencies;
-    return this.#takesParts ? responseBudget.bytesMax / 2 - responseBudget.usedBytesOf(flowOfCall(this.#call.context)) : Infinity;
+    return this.#takesParts
+      ? responseBudget.bytesMax / 2 - responseBudget.usedBytesOf(flowOfCall(this.#call.context))
+      : Infinity;
   }
 
   #startStallTimer(): void {
@@ -149,7 +156,11 @@ export class UnaryRange implements Abandonable {
         return this.#requestInParts();
       }
       const isAllowed = length <= responseSizeLimit(context, responseBudget);
-      if (isAllowed && this.#reservation === undefined && !responseBudget.hasCapacity(length, outcome.next === undefined)) {
+      if (
+        isAllowed &&
+        this.#reservation === undefined &&
+        !responseBudget.hasCapacity(length, outcome.next === undefined)
+      ) {
         // There is no memory for this slice. Keeping it while it waits would use that memory anyway. So it is dropped, and read again once
         // its memory is reserved.
         releaseBuffer(outcome.bytes);
@@ -215,7 +226,10 @@ export class UnaryRange implements Abandonable {
   }
 
   /** Responds with a large response that arrived in one slice. It has the same memory limits as one that is joined. */
-  #respondLarge({ bytes, memoryHandle: hold }: Extract<CallOutcome, { readonly kind: "ok" }>, reservation: MemoryReservation): void {
+  #respondLarge(
+    { bytes, memoryHandle: hold }: Extract<CallOutcome, { readonly kind: "ok" }>,
+    reservation: MemoryReservation,
+  ): void {
     const done = (outcome: CallOutcome): void => this.#done(outcome);
     if (bytes.length > responseSizeLimit(this.#call.context, this.dependencies.responseBudget)) {
       reservation.release();
@@ -227,7 +241,10 @@ export class UnaryRange implements Abandonable {
       if (refusal === undefined) return respondWithReservation(ownedBytes, reservation, done);
       // The response is larger than its reservation, and had to give that up while it waited for the rest. It is complete, so it needn't be
       // read again. It only waits for memory once more.
-      if (refusal === "gave-way") return reservation.takeAll(ownedBytes.length, () => respondWithReservation(ownedBytes, reservation, done));
+      if (refusal === "gave-way")
+        return reservation.takeAll(ownedBytes.length, () =>
+          respondWithReservation(ownedBytes, reservation, done),
+        );
       reservation.release();
       fail(done, refusal);
     };
@@ -240,7 +257,10 @@ function isSorted({ sortOrder, sortTarget }: RangeRequest): boolean {
 }
 
 /** The most bytes that the caller and the memory for large responses allow. */
-function responseSizeLimit({ responseBytesMax = RESPONSE_BYTES_MAX }: CallContext, budget: ResponseBudget): number {
+function responseSizeLimit(
+  { responseBytesMax = RESPONSE_BYTES_MAX }: CallContext,
+  budget: ResponseBudget,
+): number {
   return Math.min(responseBytesMax, budget.bytesMax);
 }
 
@@ -264,7 +284,8 @@ class LargeRange implements Abandonable {
   ) {
     this.#bytesMax = responseSizeLimit(call.context, dependencies.responseBudget);
     this.#reservation = reservation;
-    this.#collector = call.context.takesParts === true ? new ChunkedCollector() : new ContiguousCollector(this.#bytesMax);
+    this.#collector =
+      call.context.takesParts === true ? new ChunkedCollector() : new ContiguousCollector(this.#bytesMax);
     this.#slices = this.#open();
     this.#slices.acceptFirstSlice(first);
   }
@@ -288,7 +309,8 @@ class LargeRange implements Abandonable {
     const tail = end && encodeRangeTail(end);
     const bytes = kvs.length + (head?.length ?? 0) + (tail?.length ?? 0);
     const isTooLarge =
-      this.#length + bytes > this.#bytesMax || (this.#length > 0 && bytes > this.dependencies.connectionAllowance());
+      this.#length + bytes > this.#bytesMax ||
+      (this.#length > 0 && bytes > this.dependencies.connectionAllowance());
     if (isTooLarge) return this.#end(definiteFailure("answer-too-large"));
     let isSettled = false;
     const onSettled = (refusal: ResponseRefusal | undefined): void => {

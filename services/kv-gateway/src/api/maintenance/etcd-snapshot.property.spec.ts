@@ -113,7 +113,8 @@ describe("an etcd snapshot", () => {
           const meta = new Map(
             [...database.bucket(EtcdBucket.META)!.rows()].map(({ key, value }) => [binaryString(key), value]),
           );
-          const number = (name: Uint8Array): number => Number(`0x${bytesToHex(meta.get(binaryString(name))!)}`);
+          const number = (name: Uint8Array): number =>
+            Number(`0x${bytesToHex(meta.get(binaryString(name))!)}`);
           expect([number(EtcdMeta.CONSISTENT_INDEX), number(EtcdMeta.TERM)]).toEqual([index, term]);
           const compacted = meta.get(binaryString(EtcdMeta.FINISHED_COMPACTION));
           expect(compacted && parseRevisionKey(compacted)?.main).toBe(

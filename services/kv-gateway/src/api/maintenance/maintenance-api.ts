@@ -90,10 +90,14 @@ export class MaintenanceApi {
       done({ kind: "ok", bytes: etcdserverpb.DefragmentResponse.encode({}).finish() });
     const now = this.clock.now();
     const deadline = now + Math.min(context.timeoutMs / 2, DEFRAGMENT_MS);
-    this.#leaderStatus.find(this.#candidates(), Math.min(deadline, now + COMPACTION_POLL_TIMEOUT_MS), (status) => {
-      if (status === undefined || status.compactRevision <= 0) respond();
-      else this.#awaitCompaction(status.compactRevision, deadline, respond);
-    });
+    this.#leaderStatus.find(
+      this.#candidates(),
+      Math.min(deadline, now + COMPACTION_POLL_TIMEOUT_MS),
+      (status) => {
+        if (status === undefined || status.compactRevision <= 0) respond();
+        else this.#awaitCompaction(status.compactRevision, deadline, respond);
+      },
+    );
     return undefined;
   };
 
@@ -119,7 +123,8 @@ export class MaintenanceApi {
     if (member === undefined) return pollAgain();
     const timeoutMs = Math.min(remainingMs, COMPACTION_POLL_TIMEOUT_MS);
     this.queries.maintenance(member, { kind: "compacted", revision }, timeoutMs, (response) => {
-      const isDone = response !== "absent" && response?.kind === "results" && response.results[0]?.ok === true;
+      const isDone =
+        response !== "absent" && response?.kind === "results" && response.results[0]?.ok === true;
       if (isDone) done(true);
       else pollAgain();
     });
@@ -131,7 +136,8 @@ export class MaintenanceApi {
     const respond = (status: NodeStatus): void => {
       this.newestSeen.record(status.revision);
       // Monitoring needs the status of a member that can't catch up, too. Its applied index shows how far it lags.
-      const reportedStatus = status.revision >= revision ? status : { ...status, revision: revision as Revision };
+      const reportedStatus =
+        status.revision >= revision ? status : { ...status, revision: revision as Revision };
       done({ kind: "ok", bytes: encode(reportedStatus) });
     };
     this.#leaderStatus.find(this.#candidates(), deadline, (status) => {
@@ -159,7 +165,12 @@ export class MaintenanceApi {
    *
    * @param minRevision The member gets a moment to catch up to this revision.
    */
-  sendQuery(query: RawMaintenanceQuery, context: CallContext, done: ResponseCallback, minRevision = 0): undefined {
+  sendQuery(
+    query: RawMaintenanceQuery,
+    context: CallContext,
+    done: ResponseCallback,
+    minRevision = 0,
+  ): undefined {
     if (failIfNoLeader(context, this.tracker, done)) return undefined;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, LONG_OPERATION_TIMEOUT_MS);
     this.#queryCandidates(this.#candidates(), { query, minRevision, deadline }, done);
@@ -167,7 +178,11 @@ export class MaintenanceApi {
   }
 
   /** Queries the first candidate. It tries the next only if a member isn't connected, or can't catch up: a slow hash would not be faster at another member. */
-  #queryCandidates(candidates: readonly MemberId[], pendingQuery: PendingQuery, done: ResponseCallback): void {
+  #queryCandidates(
+    candidates: readonly MemberId[],
+    pendingQuery: PendingQuery,
+    done: ResponseCallback,
+  ): void {
     const { query, minRevision, deadline } = pendingQuery;
     const [member, ...others] = candidates;
     const remainingMs = (): number => deadline - this.clock.now();
@@ -182,8 +197,11 @@ export class MaintenanceApi {
       });
     if (minRevision === 0) return send();
     // An operator uses the hash to examine a member that is stuck at an entry which it can't apply. So the last candidate is queried even if it can't catch up.
-    this.queries.waitForRevision(member, minRevision, Math.min(HASH_CATCH_UP_MS, remainingMs() / 2), (hasReached) =>
-      hasReached || others.length === 0 ? send() : tryNext(),
+    this.queries.waitForRevision(
+      member,
+      minRevision,
+      Math.min(HASH_CATCH_UP_MS, remainingMs() / 2),
+      (hasReached) => (hasReached || others.length === 0 ? send() : tryNext()),
     );
   }
 

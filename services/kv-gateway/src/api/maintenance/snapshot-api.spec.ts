@@ -46,7 +46,8 @@ function build(
       asked.push({ member, request });
       if (request.kind === "close" || reply === undefined) return;
       const { transfer, sequence } = request;
-      const chunks = held.get(transfer) ?? encodeTransferChunks(transfer, state.store, state.machine.position, 20);
+      const chunks =
+        held.get(transfer) ?? encodeTransferChunks(transfer, state.store, state.machine.position, 20);
       held.set(transfer, chunks);
       const isHeld = options.responds?.(request) ?? true;
       node.publish(reply, (isHeld ? chunks[sequence] : undefined) ?? encodeSnapshotGone(transfer, sequence));

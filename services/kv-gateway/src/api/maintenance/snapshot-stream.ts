@@ -129,7 +129,8 @@ export class SnapshotStream {
     for (;;) {
       const opened = await this.#openAny(true);
       if (opened !== undefined) return opened;
-      if (tracker.isLeaderMissing) return (await this.#openAny(false)) ?? definiteFailure("member-unreachable");
+      if (tracker.isLeaderMissing)
+        return (await this.#openAny(false)) ?? definiteFailure("member-unreachable");
       if (clock.now() >= deadline) return definiteFailure("member-unreachable");
       await pause(CATCH_UP_MS.pause, clock);
     }
@@ -143,7 +144,10 @@ export class SnapshotStream {
       if (this.#cancelled) return definiteFailure("stopped");
       if (!isEligible) continue;
       const { randomTransferId } = this.dependencies;
-      this.#source = new StateChunks({ ...TRANSFER_OPTIONS, member, transfer: randomTransferId() }, this.dependencies);
+      this.#source = new StateChunks(
+        { ...TRANSFER_OPTIONS, member, transfer: randomTransferId() },
+        this.dependencies,
+      );
       const response = await this.#source.open();
       if (response === "open") return this.#source;
       busy ||= response === "busy";
@@ -153,7 +157,9 @@ export class SnapshotStream {
   }
 
   #confirm(member: MemberId): Promise<boolean> {
-    return new Promise((resolve) => this.dependencies.queries.readBarrier(member, CONFIRM_TIMEOUT_MS, resolve));
+    return new Promise((resolve) =>
+      this.dependencies.queries.readBarrier(member, CONFIRM_TIMEOUT_MS, resolve),
+    );
   }
 
   async #writeFile(file: SpoolFile, source: StateChunks): Promise<number> {

@@ -62,13 +62,17 @@ export async function contend(
     if (header === undefined) throw RecipeError.of(lostFailure);
     return { contender, joinHeader, header };
   } catch (error) {
-    if (caller.signal.reason !== REPLACED_BY_RETRY) cleanUpInBackground(() => withdraw(contender, store, caller));
+    if (caller.signal.reason !== REPLACED_BY_RETRY)
+      cleanUpInBackground(() => withdraw(contender, store, caller));
     throw error;
   }
 }
 
 /** Identifies the queue entry that a request waits for, so that retries can be recognized. A request without a lease has no such id, because each gets an entry of its own. */
-export function queueEntryId({ name, lease }: Pick<v3lockpb.LockRequest, "name" | "lease">): string | undefined {
+export function queueEntryId({
+  name,
+  lease,
+}: Pick<v3lockpb.LockRequest, "name" | "lease">): string | undefined {
   const id = signedId(lease);
   return id === 0n ? undefined : `${id} ${binaryString(name)}`;
 }

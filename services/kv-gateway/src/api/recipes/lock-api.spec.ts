@@ -14,7 +14,11 @@ class Bench extends RecipeHarness {
   }
 
   unlock(key: string): TestCall<v3lockpb.UnlockResponse> {
-    return this.call(this.parts.gateway.lock.unlock, UnlockRequest.encode({ key: utf8(key) }), UnlockResponse);
+    return this.call(
+      this.parts.gateway.lock.unlock,
+      UnlockRequest.encode({ key: utf8(key) }),
+      UnlockResponse,
+    );
   }
 }
 

@@ -76,9 +76,13 @@ export class RecipeCalls {
         const id = entryId && JSON.stringify([name, context.caller?.user, entryId]);
         const earlier = id === undefined ? undefined : this.#replaceable.get(id);
         if (earlier === undefined && this.#count >= this.callsMax) return "too-many-requests";
-        const running = { call: new AbortController(), callers: [...(earlier?.callers.splice(0) ?? []), done] };
+        const running = {
+          call: new AbortController(),
+          callers: [...(earlier?.callers.splice(0) ?? []), done],
+        };
         earlier?.call.abort(REPLACED_BY_RETRY);
-        if (running.callers.length > CALLERS_PER_ENTRY_MAX) fail(running.callers.shift()!, "deadline-exceeded");
+        if (running.callers.length > CALLERS_PER_ENTRY_MAX)
+          fail(running.callers.shift()!, "deadline-exceeded");
         return this.#begin((caller) => run(request, caller), context, running, id);
       });
   }

@@ -183,7 +183,12 @@ function callMethod<Response, Result>(
   return abortablePromise(signal, (resolve, reject) => {
     // The caller may wait for hours, but each of these requests has the default timeout. `requireLeader` was checked when the
     // caller's request began.
-    const innerContext: CallContext = { ...context, timeoutMs: Infinity, requireLeader: false, takesParts: false };
+    const innerContext: CallContext = {
+      ...context,
+      timeoutMs: Infinity,
+      requireLeader: false,
+      takesParts: false,
+    };
     const call = method(bytes, innerContext, (outcome) => {
       if (outcome.kind === "failed") return reject(new RecipeError(asIndirectFailure(outcome.failure)));
       try {

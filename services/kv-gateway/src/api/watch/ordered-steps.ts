@@ -4,7 +4,10 @@ import { Deque } from "@quorate/base";
 export type CancelableWait = (done: () => void) => () => void;
 
 /** Returns a wait that begins `second` when `first` has ended. */
-export function inSequence(first: CancelableWait | undefined, second: CancelableWait | undefined): CancelableWait | undefined {
+export function inSequence(
+  first: CancelableWait | undefined,
+  second: CancelableWait | undefined,
+): CancelableWait | undefined {
   if (first === undefined || second === undefined) return first ?? second;
   return (done) => {
     let cancelSecond: (() => void) | undefined;

@@ -34,7 +34,8 @@ export class ProgressRequests {
     this.#revisions = this.#revisions.filter((needed) => needed > revision);
     this.#retryTimer?.cancel();
     if (isNewEnough) this.#backOff.reset();
-    if (this.#revisions.length > 0) this.#retryTimer = this.clock.setTimer(this.#backOff.next(), this.requestFromFanout);
+    if (this.#revisions.length > 0)
+      this.#retryTimer = this.clock.setTimer(this.#backOff.next(), this.requestFromFanout);
     return isNewEnough;
   }
 

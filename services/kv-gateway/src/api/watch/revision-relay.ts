@@ -2,7 +2,11 @@ import { Deque } from "@quorate/base";
 import type { WatchConnection } from "@quorate/client/internal";
 import type { Revision } from "@quorate/mvcc";
 import type { WatcherSpec, WatchItem } from "@quorate/watch";
-import { encodeEvents, type WatchResponsePart, type RevisionResponseBuilder } from "./revision-response-builder";
+import {
+  encodeEvents,
+  type WatchResponsePart,
+  type RevisionResponseBuilder,
+} from "./revision-response-builder";
 
 export interface RevisionRelayOptions {
   readonly spec: WatcherSpec;

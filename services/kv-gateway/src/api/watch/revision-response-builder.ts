@@ -63,7 +63,10 @@ export const RESPONSE_HEAD_BYTES_MAX = 128;
 const EVENT_HEAD_BYTES = 6;
 
 /** Splits the events of a response into parts below `bytesMax`. A single larger event makes a part of its own. */
-export function splitIntoFragments(events: readonly Uint8Array[], bytesMax: number): (readonly Uint8Array[])[] {
+export function splitIntoFragments(
+  events: readonly Uint8Array[],
+  bytesMax: number,
+): (readonly Uint8Array[])[] {
   const parts: Uint8Array[][] = [];
   let part: Uint8Array[] = [];
   let bytes = RESPONSE_HEAD_BYTES_MAX;

@@ -27,5 +27,7 @@ export function encodeSharedResponse(
 }
 
 function hasSameHeader(origin: WatchOrigin, other: WatchOrigin): boolean {
-  return origin.clusterId === other.clusterId && origin.memberId === other.memberId && origin.term === other.term;
+  return (
+    origin.clusterId === other.clusterId && origin.memberId === other.memberId && origin.term === other.term
+  );
 }

@@ -111,14 +111,18 @@ export class WatchApi {
       },
       giveUp: (stream) =>
         stream.fail(
-          definiteFailure(stream.requiresLeader ? "no-fanout-told" : "no-fanout", `quorate: ${NO_FANOUT_MESSAGE}`),
+          definiteFailure(
+            stream.requiresLeader ? "no-fanout-told" : "no-fanout",
+            `quorate: ${NO_FANOUT_MESSAGE}`,
+          ),
         ),
     });
     // A revision grows only as fast as its client reads, so the others must be able to pass it.
     this.#responseBudget = new ResponseBudget({ bytesMax: options.largeAnswerBytesMax, behindFraction: 1 });
     this.#leaderProbe = new LeaderProbe(options.electionTimeoutMs, { clock, tracker, queries });
     tracker.onLoss(() => {
-      for (const stream of [...this.#streams]) if (stream.requiresLeader) stream.fail(definiteFailure("no-leader"));
+      for (const stream of [...this.#streams])
+        if (stream.requiresLeader) stream.fail(definiteFailure("no-leader"));
     });
   }
 

@@ -61,7 +61,10 @@ export class WatchRequestQueue {
       let cost = 0;
       for (; end < requests.length && cost < GROUP_COST_MAX; end += 1) cost += costOf(requests[end]!);
       const group = requests.slice(start, end);
-      this.#schedulerStage.add(() => group.forEach((request) => this.#awaitQuota(request)), waitForScheduler(cost));
+      this.#schedulerStage.add(
+        () => group.forEach((request) => this.#awaitQuota(request)),
+        waitForScheduler(cost),
+      );
     }
   }
 

@@ -36,7 +36,12 @@ import type { ResponseBudget } from "../response-budget";
 import { LargeRevision } from "./large-revision";
 import { ProgressRequests } from "./progress-requests";
 import { WatchRequestQueue } from "./watch-request-queue";
-import { splitIntoFragments, RevisionResponseBuilder, type ResponseFormat, type WatchResponsePart } from "./revision-response-builder";
+import {
+  splitIntoFragments,
+  RevisionResponseBuilder,
+  type ResponseFormat,
+  type WatchResponsePart,
+} from "./revision-response-builder";
 import { RevisionRelay } from "./revision-relay";
 import { encodeSharedResponse } from "./shared-responses";
 import { inSequence, OrderedSteps, type CancelableWait } from "./ordered-steps";
@@ -163,7 +168,9 @@ const REFUSED_RANGE = etcdRefusal(definiteFailure("malformed", "mvcc: watcher ra
 const REFUSED_ID = etcdRefusal(
   definiteFailure("malformed", "mvcc: duplicate watch ID provided on the WatchStream"),
 );
-const REFUSED_TOO_MANY = quorateRefusal(definiteFailure("too-many-streams", "quorate: too many watchers on this stream"));
+const REFUSED_TOO_MANY = quorateRefusal(
+  definiteFailure("too-many-streams", "quorate: too many watchers on this stream"),
+);
 
 /** Why a watcher is not created, and the fields of the response that say so. */
 interface Refusal {
@@ -398,7 +405,12 @@ export class WatchStream {
       this.#seenRevision = { revision, compactRevision };
     const { prevKv, noPut, noDelete, startRevision, progressNotify, fragment } = request;
     const spec = { range: packed, prevKv, noPut, noDelete };
-    const number = this.#connection.create(spec, startRevision, traceHeaders(span?.context), this.#seenRevision);
+    const number = this.#connection.create(
+      spec,
+      startRevision,
+      traceHeaders(span?.context),
+      this.#seenRevision,
+    );
     const watchId = request.watchId === 0n ? this.#allocateId() : request.watchId;
     const watcher: ClientWatcher = {
       watchId,
@@ -594,7 +606,8 @@ export class WatchStream {
       const watcher = this.#byNumber.get(number);
       if (watcher === undefined) continue; // it was cancelled
       watcher.isActive = true;
-      if (nextSub !== undefined || watcher.largeRevision?.isComplete === false) this.#handlePart(watcher, item);
+      if (nextSub !== undefined || watcher.largeRevision?.isComplete === false)
+        this.#handlePart(watcher, item);
       else if (watcher.fragment) this.#respondInFragments(watcher, revision, events);
       else if (watchers.length === 1 && events.length === 1)
         this.#respondWithEvent(watcher, revision, events[0]!);
@@ -618,7 +631,10 @@ export class WatchStream {
     const { responseBytesMax, flow } = this.options;
     if (watcher.largeRevision?.isComplete !== false) {
       const form = this.#responseFormat(watcher);
-      watcher.largeRevision = new LargeRevision({ revision: part.next, flow, form, responseBytesMax }, responseBudget);
+      watcher.largeRevision = new LargeRevision(
+        { revision: part.next, flow, form, responseBytesMax },
+        responseBudget,
+      );
     }
     const { largeRevision: large } = watcher;
     const cancelReason = large.countPart(part.events);
@@ -676,7 +692,11 @@ export class WatchStream {
     for (const entry of laterEntries) this.#outputQueue.push(entry);
   }
 
-  #relay(spec: WatcherSpec, { options, size }: LargeRevision, builder: RevisionResponseBuilder): RevisionRelay {
+  #relay(
+    spec: WatcherSpec,
+    { options, size }: LargeRevision,
+    builder: RevisionResponseBuilder,
+  ): RevisionRelay {
     return new RevisionRelay(
       { spec, revision: options.revision, events: size.events, builder },
       {
@@ -701,7 +721,9 @@ export class WatchStream {
     if (numbers.length === 0) {
       if (this.#progress?.onResponse(revision) === false) return;
       if (
-        ![...this.#byNumber.values()].every((watcher) => watcher.createdAtRevision !== undefined && hasBegun(watcher))
+        ![...this.#byNumber.values()].every(
+          (watcher) => watcher.createdAtRevision !== undefined && hasBegun(watcher),
+        )
       )
         return;
       if (this.#byNumber.size > 0) this.#queueResponse({ watchId: NO_WATCH_ID, revision });

@@ -110,7 +110,8 @@ export class ClientPort implements AsyncDisposable {
       else refuse(socket); // TLS clients report this at once
       return;
     }
-    if (!isEncrypted && !this.#acceptsPlain) return refuse(socket, protocol === "http1" ? PLAINTEXT_ON_TLS_RESPONSE : "");
+    if (!isEncrypted && !this.#acceptsPlain)
+      return refuse(socket, protocol === "http1" ? PLAINTEXT_ON_TLS_RESPONSE : "");
     // An HTTP/2 client that has closed its side is gone.
     if (protocol === "http2") socket.allowHalfOpen = false;
     this.servers[protocol](socket, isEncrypted);

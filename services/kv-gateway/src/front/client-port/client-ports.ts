@@ -42,7 +42,10 @@ export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, Omit<A
   readonly maxConcurrentStreams: number;
 }
 
-export interface ClientPortsDependencies extends Omit<GrpcServerDependencies, "nonGrpcHandler" | "isOriginAllowed"> {
+export interface ClientPortsDependencies extends Omit<
+  GrpcServerDependencies,
+  "nonGrpcHandler" | "isOriginAllowed"
+> {
   readonly api: HttpApi;
   /** Loads the code of the web UI. Default: no web UI is served. */
   readonly loadWebUi?: (() => WebUiCode | undefined) | undefined;
@@ -65,7 +68,11 @@ const NO_METHODS: ClientPortsDependencies["methods"] = { unary: {}, streams: {} 
 const METRICS_CONNECTIONS_MAX = 1000;
 
 const refuseHttp: HttpHandler = (_request, response) =>
-  sendPlainText(response, 415, "This address serves only gRPC. JSON and pages have an address of their own.\n");
+  sendPlainText(
+    response,
+    415,
+    "This address serves only gRPC. JSON and pages have an address of their own.\n",
+  );
 
 /** The listeners and servers for all addresses at which a gateway serves etcd's clients. */
 export class ClientPorts {

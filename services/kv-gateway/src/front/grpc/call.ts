@@ -129,7 +129,8 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     stream.on("end", () => {
       if (!this.#open) return;
       if (this.#isIncomplete) this.#trackIncomplete(0);
-      if (reader.isPartial) this.#abort(definiteFailure("unreadable-message", "grpc: unexpected end of a message"));
+      if (reader.isPartial)
+        this.#abort(definiteFailure("unreadable-message", "grpc: unexpected end of a message"));
       else handler.endOfRequests();
     });
   }

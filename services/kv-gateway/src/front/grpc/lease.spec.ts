@@ -62,7 +62,9 @@ describe("LeaseKeepAlive over gRPC", () => {
   }
 
   /** Returns the responses until the stream ends, and its error if there is one. */
-  function ended(stream: KeepAliveStream): Promise<{ responses: number[][]; error: ServiceError | undefined }> {
+  function ended(
+    stream: KeepAliveStream,
+  ): Promise<{ responses: number[][]; error: ServiceError | undefined }> {
     const responses: number[][] = [];
     stream.on("data", (bytes: Uint8Array) => {
       const { ID, TTL } = LeaseKeepAliveResponse.decode(bytes);

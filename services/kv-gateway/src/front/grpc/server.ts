@@ -1,7 +1,12 @@
 import type { TLSSocket } from "node:tls";
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Duplex } from "node:stream";
-import { INITIAL_WINDOW_BYTES, HEADERS_TIMEOUT_MS, type IncompleteRequests, type LargeRequests } from "@quorate/memory";
+import {
+  INITIAL_WINDOW_BYTES,
+  HEADERS_TIMEOUT_MS,
+  type IncompleteRequests,
+  type LargeRequests,
+} from "@quorate/memory";
 import { commonNameOf } from "@quorate/tls";
 import { ChunkPool, startTimer, type Clock } from "@quorate/base";
 import {
@@ -115,7 +120,8 @@ export class GrpcServer implements AsyncDisposable {
   accept(socket: Duplex, isEncrypted = false): void {
     const { clock } = this.dependencies;
     const options = {
-      streamWindowBytes: this.dependencies.largeRequests === undefined ? STREAM_WINDOW_BYTES : INITIAL_WINDOW_BYTES,
+      streamWindowBytes:
+        this.dependencies.largeRequests === undefined ? STREAM_WINDOW_BYTES : INITIAL_WINDOW_BYTES,
       connectionWindowBytes: CONNECTION_WINDOW_BYTES,
       resets: RESET_RATE_LIMIT,
       streamsMax: (this.options.streamsMax ?? STREAMS_MAX) || STREAMS_UNLIMITED,
@@ -180,7 +186,8 @@ export class GrpcServer implements AsyncDisposable {
     const method = this.#methods.get(path);
     if (method === undefined) return refuseCall(stream, this.#unimplemented(path));
     const context = parseGrpcContext(headers);
-    if (typeof context === "string") return refuseCall(stream, definiteFailure("unreadable-message", context));
+    if (typeof context === "string")
+      return refuseCall(stream, definiteFailure("unreadable-message", context));
     const { failed, incompleteRequests, largeRequests } = this.dependencies;
     const { name, meter } = method;
     const call = new GrpcCall(

@@ -114,10 +114,14 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
   );
   const namedMetrics = (): string => dependencies.namedMetrics?.text() ?? "";
   // /metrics needs no login. So it must not reveal the names that roles hide.
-  const namedMetricsIfAuthOff = (): string => (gateway.users.access?.state.isEnabled === false ? namedMetrics() : "");
+  const namedMetricsIfAuthOff = (): string =>
+    gateway.users.access?.state.isEnabled === false ? namedMetrics() : "";
   const pages = new Map([
     ["/version", versionPage],
-    ["/metrics", metricsPage(metrics, options.metricsWithNames === true ? namedMetrics : namedMetricsIfAuthOff)],
+    [
+      "/metrics",
+      metricsPage(metrics, options.metricsWithNames === true ? namedMetrics : namedMetricsIfAuthOff),
+    ],
     healthRoute(registry, (query, done) =>
       checks.checkHealth(query.getAll("exclude"), query.get("serializable") === "true", done),
     ),
@@ -149,7 +153,10 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
  *
  * @param extraMetrics Returns further metrics.
  */
-export function metricsPage(metrics: Pick<GatewayMetrics, "collect">, extraMetrics: () => string): HttpHandler {
+export function metricsPage(
+  metrics: Pick<GatewayMetrics, "collect">,
+  extraMetrics: () => string,
+): HttpHandler {
   return (_request, response) =>
     metrics.collect((text) => sendResponse(response, 200, METRICS_CONTENT_TYPE, utf8(text + extraMetrics())));
 }

@@ -74,7 +74,9 @@ describe.each([
       status: 200,
       text: expect.stringContaining('"revision":"2"') as unknown,
     });
-    expect((await client.send("POST", "/v3beta/kv/put", put, { reservePending: "100-continue" })).status).toBe(200);
+    expect(
+      (await client.send("POST", "/v3beta/kv/put", put, { reservePending: "100-continue" })).status,
+    ).toBe(200);
     const large = JSON.stringify({ key: "aw==", value: "A".repeat(2_000_000) });
     expect((await client.send("POST", "/v3/kv/put", large)).status).toBe(200);
     expect(

@@ -89,7 +89,8 @@ export function awaitAdmission(
 ): void {
   // A paused stream of HTTP/2 would hold up its whole connection.
   const bytes = request.socket === undefined ? 0 : Number(request.headers["content-length"]);
-  if (largeRequests === undefined || !(bytes > INITIAL_WINDOW_BYTES && bytes <= bodyBytesMax)) return onSettled(true);
+  if (largeRequests === undefined || !(bytes > INITIAL_WINDOW_BYTES && bytes <= bodyBytesMax))
+    return onSettled(true);
   const settle = (isAdmitted: boolean): void => {
     onSettled(isAdmitted);
     request.resume();
@@ -144,7 +145,8 @@ export function readBody(
   request.on("close", () => finish("gone"));
   // The time for the body begins with the end of the headers. Most bodies come with them, and need no timer.
   process.nextTick(() => {
-    if (open && bytes !== contentLength) incompleteRequests.track(incompleteRequest, bytes > bytesMax ? 0 : bytes);
+    if (open && bytes !== contentLength)
+      incompleteRequests.track(incompleteRequest, bytes > bytesMax ? 0 : bytes);
   });
 }
 

@@ -15,7 +15,13 @@ import {
 import type { CallOutcome } from "../../call/routed-call";
 import { metered } from "../../middleware/metrics/call-meters";
 import { sendError, beginStream } from "./responses";
-import { awaitAdmission, parseHttpContext, readBody, type RouteDependencies, type RouteOptions } from "./request";
+import {
+  awaitAdmission,
+  parseHttpContext,
+  readBody,
+  type RouteDependencies,
+  type RouteOptions,
+} from "./request";
 
 /**
  * Serves one method by `POST` with JSON. The content type is ignored, because command-line tools send different ones.
@@ -56,7 +62,12 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
     });
 }
 
-function sendOutcome(response: HttpResponse, name: string, outcome: CallOutcome, failed: FailureListener): void {
+function sendOutcome(
+  response: HttpResponse,
+  name: string,
+  outcome: CallOutcome,
+  failed: FailureListener,
+): void {
   if (outcome.kind === "ok" && outcome.json !== undefined) return sendText(response, outcome.json);
   if (outcome.kind === "ok") return sendJson(response, 200, outcome.bytes);
   const status = toClientStatus(outcome.failure);
@@ -84,6 +95,8 @@ function sendText(response: HttpResponse, json: ChunkedJson): void {
 
 /** Responds with 408 and closes the connection: the rest of the body may still come, so it can't take another request. */
 function sendRequestTimeout(response: HttpResponse): void {
-  const status = toClientStatus(definiteFailure("malformed", "http: the request body did not arrive in time"));
+  const status = toClientStatus(
+    definiteFailure("malformed", "http: the request body did not arrive in time"),
+  );
   sendError(response, status, { Connection: "close" }, 408);
 }

@@ -21,7 +21,11 @@ export function batchMethod(
     if (calls.length === 1) {
       const { kind, bytes } = calls[0]!;
       return methodOf(kind)(bytes, withCallTrace(calls[0]!, context), (outcome) => {
-        if (outcome.kind === "ok" && isBudgeted(outcome.memoryHandle) && outcome.bytes.length >= PACED_BYTES_MIN)
+        if (
+          outcome.kind === "ok" &&
+          isBudgeted(outcome.memoryHandle) &&
+          outcome.bytes.length >= PACED_BYTES_MIN
+        )
           return new BatchResponseCollector(1, context, memory, done).add(0, false, outcome);
         const response =
           outcome.kind === "ok"

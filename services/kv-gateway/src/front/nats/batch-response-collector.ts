@@ -7,7 +7,11 @@ import { EMPTY_BYTES, JoinedBytes } from "@quorate/base";
 import { encodeBatchEntryHead, encodeBatchResponse, type BatchCallResult } from "@quorate/protocol";
 import { MESSAGE_BYTES_MAX, type AnswerStream } from "@quorate/transport";
 import { respondWithReservation, type MemoryReservation } from "../../api/response-budget";
-import { CONCURRENT_JOINS_MAX, joinParts, type LargeResponseDelivery } from "../../api/large-response-delivery";
+import {
+  CONCURRENT_JOINS_MAX,
+  joinParts,
+  type LargeResponseDelivery,
+} from "../../api/large-response-delivery";
 import type { PartFetcher } from "../../call/part-fetcher";
 import {
   RESPONSE_BYTES_MAX,
@@ -15,7 +19,12 @@ import {
   type ResponseCallback,
   type CallContext,
 } from "../../call/api-method";
-import { definiteFailure, toFailureIdentity, toClientStatus, type RequestFailure } from "../../call/request-failure";
+import {
+  definiteFailure,
+  toFailureIdentity,
+  toClientStatus,
+  type RequestFailure,
+} from "../../call/request-failure";
 import type { ResponseMemoryHandle, CallOutcome } from "../../call/routed-call";
 import { flowOfCall } from "../../call/flows";
 
@@ -69,7 +78,11 @@ export class BatchResponseCollector {
     this.done({ kind: "ok", bytes: encodeBatchResponse(this.#responses) });
   }
 
-  #buffer(index: number, isRange: boolean, { bytes, parts, memoryHandle }: CallOutcome & { kind: "ok" }): BatchCallResult {
+  #buffer(
+    index: number,
+    isRange: boolean,
+    { bytes, parts, memoryHandle }: CallOutcome & { kind: "ok" },
+  ): BatchCallResult {
     if (parts !== undefined && isRange && parts.totalBytes > RESPONSE_BYTES_MAX) {
       parts.close();
       return toFailedResponse(definiteFailure("answer-too-large"));
@@ -103,7 +116,9 @@ export class BatchResponseCollector {
     }
     if (unread.length === 0) return this.#respondInOneMessage(undefined);
     const bytes = unread.reduce((sum, { totalBytes }) => sum + totalBytes, 0);
-    delivery.reserveForJoining(flow, isOfWrite, bytes, (reservation) => this.#readAll(() => this.#respondInOneMessage(reservation)));
+    delivery.reserveForJoining(flow, isOfWrite, bytes, (reservation) =>
+      this.#readAll(() => this.#respondInOneMessage(reservation)),
+    );
   }
 
   #chunks(): Chunk[] {
@@ -128,7 +143,8 @@ export class BatchResponseCollector {
         reading += 1;
         readingBytes += parts.totalBytes;
         const onJoined = (result: Uint8Array | RequestFailure): void => {
-          this.#responses[index] = result instanceof Uint8Array ? { ok: true, bytes: result } : toFailedResponse(result);
+          this.#responses[index] =
+            result instanceof Uint8Array ? { ok: true, bytes: result } : toFailedResponse(result);
           reading -= 1;
           readingBytes -= parts.totalBytes;
           if (reading === 0 && waiting.length === 0) done();
@@ -205,5 +221,10 @@ function lengthOf(chunk: Chunk): number {
 }
 
 export function toFailedResponse(failure: RequestFailure): BatchCallResult {
-  return { ok: false, ...toClientStatus(failure), unknownOutcome: failure.unknownOutcome, ...toFailureIdentity(failure) };
+  return {
+    ok: false,
+    ...toClientStatus(failure),
+    unknownOutcome: failure.unknownOutcome,
+    ...toFailureIdentity(failure),
+  };
 }

@@ -157,7 +157,11 @@ export class NatsApi {
       const method = message.subject.slice(message.subject.lastIndexOf(".") + 1);
       const handler = handlers.get(method);
       if (handler !== undefined) return handler(message, caller);
-      this.#fail(`${service}.*`, caller, definiteFailure("unimplemented", `unknown method ${service}.${method}`));
+      this.#fail(
+        `${service}.*`,
+        caller,
+        definiteFailure("unimplemented", `unknown method ${service}.${method}`),
+      );
     };
   }
 
@@ -192,7 +196,11 @@ export class NatsApi {
     const stampText = headerOf(message.headers, "quorate-write");
     const stamp = stampText === undefined ? undefined : parseWriteSequence(stampText);
     if (stampText !== undefined && stamp === undefined)
-      return this.#fail(name, caller, definiteFailure("malformed", `the header ${WRITE_SEQUENCE_HEADER} is invalid`));
+      return this.#fail(
+        name,
+        caller,
+        definiteFailure("malformed", `the header ${WRITE_SEQUENCE_HEADER} is invalid`),
+      );
     // Each client's first write gets this response. So it counts as no call, and is neither audited nor limited.
     const epoch = stamp && this.affinity.epoch?.();
     if (epoch !== undefined && epoch !== stamp!.epoch) return this.#refuse(caller, staleWrite(epoch));
@@ -221,7 +229,11 @@ export class NatsApi {
     if (outcome.kind === "failed") {
       const isRangeTooLarge = outcome.failure.code === "answer-too-large" && name === "kv.range";
       const isPlainClient = !caller.takesParts && bytesMax !== undefined;
-      return this.#fail(name, caller, isRangeTooLarge && isPlainClient ? rangeTooLargeFailure(bytesMax) : outcome.failure);
+      return this.#fail(
+        name,
+        caller,
+        isRangeTooLarge && isPlainClient ? rangeTooLargeFailure(bytesMax) : outcome.failure,
+      );
     }
     const isSent = this.#send(caller.reply, outcome, { whole: !caller.takesParts, headers });
     if (isSent || this.transport.status !== "connected") return;

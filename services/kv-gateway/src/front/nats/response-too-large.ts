@@ -17,7 +17,11 @@ const GENERAL_ADVICE = "ask over HTTP or with the client library, which take lar
  * @param name The method: `kv.range`.
  * @param bytesMax The largest message of the broker; `undefined`: unknown.
  */
-export function responseTooLargeFailure(name: string, bytes: number, bytesMax: number | undefined): RequestFailure {
+export function responseTooLargeFailure(
+  name: string,
+  bytes: number,
+  bytesMax: number | undefined,
+): RequestFailure {
   const size = `its answer has ${bytes} bytes, and the broker carries ${bytesMax ?? "fewer"} in one message (max_payload)`;
   if (isRead(name)) return refusal(name, size);
   // Plain clients know "unknown" as the sign that a write may have happened. The text says more.
@@ -41,7 +45,10 @@ function isRead(subject: string): boolean {
 }
 
 function refusal(name: string, size: string): RequestFailure {
-  return definiteFailure("message-too-large", `quorate: cannot answer ${name}: ${size}: ${formatAdvice(name)}`);
+  return definiteFailure(
+    "message-too-large",
+    `quorate: cannot answer ${name}: ${size}: ${formatAdvice(name)}`,
+  );
 }
 
 function formatAdvice(name: string): string {

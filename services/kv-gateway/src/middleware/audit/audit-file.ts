@@ -103,7 +103,8 @@ export class AuditFile {
     this.#retry?.cancel();
     process.off("exit", this.#onExit);
     await closeAsync(this.#descriptor);
-    const unwrittenLines = this.#chunk?.subarray(this.#written).filter((byte) => byte === LINE_FEED).length ?? 0;
+    const unwrittenLines =
+      this.#chunk?.subarray(this.#written).filter((byte) => byte === LINE_FEED).length ?? 0;
     return unwrittenLines + this.#pendingLines.length;
   }
 
@@ -149,7 +150,11 @@ export class AuditFile {
    */
   async #write(chunk: Buffer, isRetry = false): Promise<void> {
     try {
-      if (isRetry || this.#needsRotation(chunk) || this.clock.now() - this.#checkedAt >= FILE_CHECK_INTERVAL_MS) {
+      if (
+        isRetry ||
+        this.#needsRotation(chunk) ||
+        this.clock.now() - this.#checkedAt >= FILE_CHECK_INTERVAL_MS
+      ) {
         this.#checkedAt = this.clock.now();
         this.#isChecking = true;
         await this.#checkFile(chunk).finally(() => (this.#isChecking = false));
@@ -158,7 +163,13 @@ export class AuditFile {
       // A full disk takes the first part of a chunk, and refuses the rest in the next call.
       while (this.#written < chunk.length) {
         const remainingBytes = chunk.length - this.#written;
-        const { bytesWritten } = await writeAsync(this.#descriptor, chunk, this.#written, remainingBytes, null);
+        const { bytesWritten } = await writeAsync(
+          this.#descriptor,
+          chunk,
+          this.#written,
+          remainingBytes,
+          null,
+        );
         this.#size += bytesWritten;
         this.#written += bytesWritten;
       }

@@ -38,7 +38,9 @@ export function entryMatcher(query: AuditQuery): (entry: AuditEntry) => boolean 
     if (denied === true && entry.outcome !== "denied") return false;
     if (leases !== undefined && !(LEASE_OPERATIONS.has(entry.operation) && leases.has(entry.lease ?? "")))
       return false;
-    const matchingKeys = (entry.keys ?? []).filter((key) => selections.every((selection) => isSelected(key, selection)));
+    const matchingKeys = (entry.keys ?? []).filter((key) =>
+      selections.every((selection) => isSelected(key, selection)),
+    );
     if (selections.length > 0 && matchingKeys.length === 0) return false;
     return (
       operation === undefined ||
@@ -55,7 +57,8 @@ export function linePrefilter({ key, prefix, since, leases }: AuditQuery): (line
   return (line) => {
     if (since !== undefined && line.startsWith(TIME_FIELD) && line.slice(TIME_FIELD.length) < since)
       return false;
-    if (leaseIds !== undefined) return line.match(LEASE_FIELDS)?.some((lease) => leaseIds.has(lease)) === true;
+    if (leaseIds !== undefined)
+      return line.match(LEASE_FIELDS)?.some((lease) => leaseIds.has(lease)) === true;
     return (
       text === undefined || line.includes(text) || line.includes('"end":') || line.includes('"keySha256":')
     );

@@ -84,7 +84,11 @@ function forEachLine(file: number, visit: (line: string) => void): void {
     let from = 0;
     for (let to = chunk.indexOf(LINE_FEED); to !== -1 && to < read; to = chunk.indexOf(LINE_FEED, from)) {
       const end = chunk.toString("utf8", from, to);
-      visit(partialLine.length === 0 ? end : Buffer.concat([...partialLine, chunk.subarray(from, to)]).toString("utf8"));
+      visit(
+        partialLine.length === 0
+          ? end
+          : Buffer.concat([...partialLine, chunk.subarray(from, to)]).toString("utf8"),
+      );
       partialLine = [];
       from = to + 1;
     }

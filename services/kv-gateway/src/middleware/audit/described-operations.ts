@@ -127,7 +127,10 @@ const OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
         return { keys: txnKeys(request, decodeMessage("answer", etcdserverpb.TxnResponse, response)) };
       }
       const isBranchUnknown = request.success.length > 0 && request.failure.length > 0;
-      return { keys: txnKeys(request, undefined), ...(isBranchUnknown && { details: { branch: "unknown" } }) };
+      return {
+        keys: txnKeys(request, undefined),
+        ...(isBranchUnknown && { details: { branch: "unknown" } }),
+      };
     },
   },
   "etcdserverpb.KV/Compact": {
@@ -182,10 +185,13 @@ const OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
   })),
   "quorate.api.v1.Quotas/QuotaSet": describeByDetails(quorate.api.v1.QuotaSetRequest, quotaDetails),
   "quorate.api.v1.Quotas/QuotaRemove": describeByDetails(quorate.api.v1.QuotaRemoveRequest, quotaDetails),
-  "etcdserverpb.Maintenance/Downgrade": describeByDetails(etcdserverpb.DowngradeRequest, ({ action, version }) => ({
-    action: String(etcdserverpb.DowngradeRequest.DowngradeAction[action] ?? action),
-    version,
-  })),
+  "etcdserverpb.Maintenance/Downgrade": describeByDetails(
+    etcdserverpb.DowngradeRequest,
+    ({ action, version }) => ({
+      action: String(etcdserverpb.DowngradeRequest.DowngradeAction[action] ?? action),
+      version,
+    }),
+  ),
 
   "etcdserverpb.Auth/UserGet": {
     // A password hash allows offline guessing, so reading one is an administrative action.
@@ -198,14 +204,20 @@ const OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
       const { name, perm } = decodeMessage("request", type, bytes);
       if (perm == null) return { details: truncateValues({ role: name }) };
       const { access, key, rangeEnd } = permissionFromWire(perm);
-      return { keys: [auditedKey("grant", { key, rangeEnd })], details: truncateValues({ role: name, access }) };
+      return {
+        keys: [auditedKey("grant", { key, rangeEnd })],
+        details: truncateValues({ role: name, access }),
+      };
     },
   },
   "etcdserverpb.Auth/RoleRevokePermission": {
     describe: (bytes) => {
       const type = etcdserverpb.AuthRoleRevokePermissionRequest;
       const { role, key, rangeEnd } = decodeMessage("request", type, bytes);
-      return { keys: [auditedKey("revoke", keyRangeFromWire(key, rangeEnd))], details: truncateValues({ role }) };
+      return {
+        keys: [auditedKey("revoke", keyRangeFromWire(key, rangeEnd))],
+        details: truncateValues({ role }),
+      };
     },
   },
 
@@ -222,7 +234,10 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
       const { audit: kind, logs } = OPERATIONS[name];
       if (kind === "none") return [];
       const logged =
-        logs && describeByDetails(messageClassOf(rpcSchemaOf(name).request), (request) => loggedFields(logs, request));
+        logs &&
+        describeByDetails(messageClassOf(rpcSchemaOf(name).request), (request) =>
+          loggedFields(logs, request),
+        );
       const hasHeader = beginsWithHeader(rpcSchemaOf(name).response);
       return [[name, { kind, hasHeader, ...logged, ...OVERRIDES[name] }]];
     }),
@@ -252,7 +267,9 @@ function fieldText(value: unknown): string {
   if (value instanceof Uint8Array) return formatName(value);
   if (Array.isArray(value)) return value.join();
   // Only a field of 64 bits is an object, and those are ids.
-  return typeof value === "object" ? formatId(value as WireInt64) : String(value as string | number | boolean);
+  return typeof value === "object"
+    ? formatId(value as WireInt64)
+    : String(value as string | number | boolean);
 }
 
 function leaderDetails({
@@ -323,7 +340,9 @@ function operationKeys(
     case "delete-range": {
       const key = auditedKey("delete", operation.request);
       const deleteResponse = response?.responseDeleteRange;
-      return [deleteResponse == null ? key : { ...key, deleted: saturatingNumber(deleteResponse.deleted ?? 0) }];
+      return [
+        deleteResponse == null ? key : { ...key, deleted: saturatingNumber(deleteResponse.deleted ?? 0) },
+      ];
     }
     case "txn":
       return txnKeys(operation.request, response?.responseTxn ?? undefined);

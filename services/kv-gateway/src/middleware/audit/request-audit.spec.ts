@@ -332,15 +332,18 @@ describe("a bug in the audit of a request", () => {
     jest.restoreAllMocks();
   });
 
-  it.each(["Put", "DeleteRange"])("leaves the response of a %s as it is, and marks its entry", (operation) => {
-    const bench = new Bench();
-    const unreadable = ok(Uint8Array.of(0x0a, 0x7f));
-    expect(bench.call(`etcdserverpb.KV/${operation}`, PUT, unreadable, { certifiedName: "ann" })).toBe(
-      unreadable,
-    );
-    expect(bench.entries).toEqual([{ user: "ann", operation, incomplete: true, outcome: "ok" }]);
-    expect(failed).toHaveBeenCalledTimes(1);
-  });
+  it.each(["Put", "DeleteRange"])(
+    "leaves the response of a %s as it is, and marks its entry",
+    (operation) => {
+      const bench = new Bench();
+      const unreadable = ok(Uint8Array.of(0x0a, 0x7f));
+      expect(bench.call(`etcdserverpb.KV/${operation}`, PUT, unreadable, { certifiedName: "ann" })).toBe(
+        unreadable,
+      );
+      expect(bench.entries).toEqual([{ user: "ann", operation, incomplete: true, outcome: "ok" }]);
+      expect(failed).toHaveBeenCalledTimes(1);
+    },
+  );
 
   it("lets no request pass while the log is behind", () => {
     const bench = Object.assign(new Bench({}, true), { isBehind: true });

@@ -3,7 +3,12 @@ import { DecodeError, decodeHeaderRevision, type AuditKind } from "@quorate/prot
 import { guardTelemetry, telemetryFailed, traceIdsOf } from "@quorate/telemetry";
 import type { Abandonable, ApiMethod, CallContext, CallObserver } from "../../call/api-method";
 import { definiteFailure, type FailureCode, type RequestFailure } from "../../call/request-failure";
-import { ENDED_STREAM_CALL, type StreamCall, type StreamMethod, type StreamSink } from "../../call/stream-method";
+import {
+  ENDED_STREAM_CALL,
+  type StreamCall,
+  type StreamMethod,
+  type StreamSink,
+} from "../../call/stream-method";
 import type { CallOutcome } from "../../call/routed-call";
 import type { AuditedRequest, AuditEntry, AuditOutcome } from "./audit-entry";
 import type { AuditFilter } from "./audit-filter";
@@ -55,7 +60,8 @@ export class RequestAudit {
   stream(name: string, method: StreamMethod): StreamMethod {
     const operation = findOperation(name);
     if (operation === undefined) return method;
-    const streamed = operation.streams === "requests" ? { ...operation, hasPartEntries: true as const } : operation;
+    const streamed =
+      operation.streams === "requests" ? { ...operation, hasPartEntries: true as const } : operation;
     return (context, sink) => {
       if (this.#mustRefuse(operation, NO_REQUEST)) {
         sink.end(definiteFailure("audit-log-behind"));
@@ -124,7 +130,9 @@ function findOperation(name: string): NamedOperation | undefined {
 }
 
 function addsWatcher({ streams, describe }: DescribedOperation, request: Uint8Array): boolean {
-  return streams === "requests" && decodeOrUndefined(() => describe?.(request, undefined))?.keys !== undefined;
+  return (
+    streams === "requests" && decodeOrUndefined(() => describe?.(request, undefined))?.keys !== undefined
+  );
 }
 
 function abandonable(pending: Abandonable, onAbandon: () => void): Abandonable {
@@ -165,7 +173,8 @@ class AuditedCall implements CallObserver {
 
   watchChecked(range: KeyRange, refusal: FailureCode | undefined): void {
     this.#hasParts = true;
-    const result: AuditResult = refusal === undefined ? { outcome: "ok" } : { outcome: "denied", error: refusal };
+    const result: AuditResult =
+      refusal === undefined ? { outcome: "ok" } : { outcome: "denied", error: refusal };
     this.#record(() => ({ keys: [auditedKey("watch", range)] }), "read", result);
   }
 
@@ -185,7 +194,10 @@ class AuditedCall implements CallObserver {
   }
 
   ended(request: Uint8Array, failure: RequestFailure | undefined): void {
-    if (this.#isFinished || (this.operation.hasPartEntries === true && (failure === undefined || this.#hasParts)))
+    if (
+      this.#isFinished ||
+      (this.operation.hasPartEntries === true && (failure === undefined || this.#hasParts))
+    )
       return;
     this.#isFinished = true;
     this.#finish(request, failure === undefined ? { outcome: "ok" } : toAuditResult(failure));
@@ -229,7 +241,8 @@ class AuditedCall implements CallObserver {
         return;
       const request = describe();
       if (!filter.wantsKeys(request.keys)) return;
-      const revision = response !== undefined && operation.hasHeader === true ? decodeHeaderRevision(response) : 0;
+      const revision =
+        response !== undefined && operation.hasHeader === true ? decodeHeaderRevision(response) : 0;
       this.#write(request, revision, result);
     } catch (error) {
       // A request that can't be decoded can't be described, and it had no effect.
@@ -253,7 +266,8 @@ class AuditedCall implements CallObserver {
       ...(user !== undefined && { user }),
       ...client,
       operation: operation.name,
-      ...(parent !== undefined && parent.operation.hasPartEntries !== true && { within: parent.operation.name }),
+      ...(parent !== undefined &&
+        parent.operation.hasPartEntries !== true && { within: parent.operation.name }),
       ...request,
       ...(revision > 0 && { revision }),
       outcome,

@@ -109,9 +109,14 @@ export class AuthView {
   /** Like {@link current} if a quorum responds soon, otherwise like {@link known}. */
   recent(done: AccessCallback): void {
     if (this.tracker.leader === undefined) return this.known(done);
-    this.#read("linearizable", RECENT_TIMEOUT_MS, (result) => ("code" in result ? this.known(done) : done(result)), {
-      isRevisionHidden: true,
-    });
+    this.#read(
+      "linearizable",
+      RECENT_TIMEOUT_MS,
+      (result) => ("code" in result ? this.known(done) : done(result)),
+      {
+        isRevisionHidden: true,
+      },
+    );
   }
 
   /** Reads the users and roles, with everything that the cluster has acknowledged before this call. */
@@ -125,7 +130,9 @@ export class AuthView {
       this.known((result) => done("code" in result ? result : { ...result, header: {} }, false));
     if (this.tracker.isLeaderMissing) return fallBackToKnown();
     // The timeout is needed because a killed leader still counts as the leader until a write to it fails.
-    this.#read("linearizable", LOGIN_TIMEOUT_MS, (result) => ("code" in result ? fallBackToKnown() : done(result, true)));
+    this.#read("linearizable", LOGIN_TIMEOUT_MS, (result) =>
+      "code" in result ? fallBackToKnown() : done(result, true),
+    );
   }
 
   /**
@@ -187,7 +194,9 @@ export class AuthView {
     const onResult: AuthCallback = (result) => {
       if (this.#isClosed) return;
       const hasFailed = "code" in result;
-      this.#release(hasFailed ? coveredWaiters.filter((waiter) => this.#needsNoQuorum(waiter)) : coveredWaiters);
+      this.#release(
+        hasFailed ? coveredWaiters.filter((waiter) => this.#needsNoQuorum(waiter)) : coveredWaiters,
+      );
       if (hasFailed) this.#retry = this.clock.setTimer(RETRY_MS, readAgain);
       else readAgain();
     };
@@ -225,7 +234,10 @@ export class AuthView {
       deadline: startedAt + timeoutMs,
       done: (outcome) => {
         if (outcome.kind === "failed") return done(outcome.failure);
-        let received: { readonly access: AccessControl; readonly row: Uint8Array } & Pick<AuthSnapshot, "header">;
+        let received: { readonly access: AccessControl; readonly row: Uint8Array } & Pick<
+          AuthSnapshot,
+          "header"
+        >;
         try {
           const {
             header,
@@ -237,7 +249,9 @@ export class AuthView {
           const cached = equalBytes(row, this.#encodedState) ? this.#access : undefined;
           received = { access: cached ?? new AccessControl(decodeAuth(row)), row, header: header ?? {} };
         } catch (error) {
-          return done(definiteFailure("internal", `cannot read the users of the cluster: ${messageOf(error)}`));
+          return done(
+            definiteFailure("internal", `cannot read the users of the cluster: ${messageOf(error)}`),
+          );
         }
         // Older users come from a member that lags, or from a restored cluster. Only a linearizable read tells which.
         const isOlder = this.knows(authVersionOf(received.access.state) + 1);

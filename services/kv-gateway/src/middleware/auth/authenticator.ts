@@ -44,9 +44,14 @@ export class Authenticator {
   }
 
   /** Identifies the caller, by users and roles of the requested freshness. With "known" it completes at once, except after a start or a change. */
-  identify(context: CallContext, freshness: Freshness, done: (result: AuthenticatedCaller | RequestFailure) => void): void {
+  identify(
+    context: CallContext,
+    freshness: Freshness,
+    done: (result: AuthenticatedCaller | RequestFailure) => void,
+  ): void {
     const waits = freshness === "current" || this.view.access === undefined;
-    if (waits && context.requireLeader && this.tracker.isLeaderMissing) return done(definiteFailure("no-leader"));
+    if (waits && context.requireLeader && this.tracker.isLeaderMissing)
+      return done(definiteFailure("no-leader"));
     this.view[freshness]((result) => {
       if ("code" in result) return done(result);
       const { access } = result;

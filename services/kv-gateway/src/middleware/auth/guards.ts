@@ -4,7 +4,13 @@ import { definiteFailure, type RequestFailure } from "../../call/request-failure
 import type { CallOutcome } from "../../call/routed-call";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
 import type { Authenticator } from "./authenticator";
-import { failureFor, requiredFreshness, checkPermission, type Freshness, type AuthenticatedCaller } from "./permissions";
+import {
+  failureFor,
+  requiredFreshness,
+  checkPermission,
+  type Freshness,
+  type AuthenticatedCaller,
+} from "./permissions";
 
 /** A member's errors that may only mean that this gateway doesn't know the newest users and roles. */
 const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([
@@ -111,7 +117,11 @@ class GuardedCall implements Abandonable {
 const NO_REQUEST = new Uint8Array(0);
 
 /** Wraps a stream method so that it admits only callers with `permission`, and passes their identity on to the members. */
-export function guardedStream(permission: Permission, method: StreamMethod, login: Authenticator): StreamMethod {
+export function guardedStream(
+  permission: Permission,
+  method: StreamMethod,
+  login: Authenticator,
+): StreamMethod {
   if (permission === "anyone") return method;
   return (originalContext, sink) => {
     const context = { ...originalContext, watchable: login.watchableRanges(originalContext) };
@@ -140,7 +150,9 @@ class GuardedStream implements StreamCall {
   start(): void {
     // A stream can't be repeated like a call when a member has newer users than this gateway.
     const isCurrent = requiredFreshness(this.permission) === "current";
-    this.login.identify(this.context, isCurrent ? "current" : "recent", (result) => this.#open(result, isCurrent));
+    this.login.identify(this.context, isCurrent ? "current" : "recent", (result) =>
+      this.#open(result, isCurrent),
+    );
   }
 
   receive(request: Uint8Array): void {

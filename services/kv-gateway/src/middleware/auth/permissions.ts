@@ -63,9 +63,7 @@ export function checkPermission(
     case "last-known-root":
       return access.checkRoot(caller);
     case "root-to-change":
-      return decodeAlarmQuery(request).action === "get"
-        ? access.checkUser(caller)
-        : access.checkRoot(caller);
+      return decodeAlarmQuery(request).action === "get" ? access.checkUser(caller) : access.checkRoot(caller);
     case "own-user": {
       const type = etcdserverpb.AuthUserGetRequest;
       const { name, withHashedPassword } = decodeMessage("AuthUserGetRequest", type, request);

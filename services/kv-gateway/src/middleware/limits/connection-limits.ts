@@ -61,7 +61,8 @@ export class ConnectionLimits {
     const { remoteAddress: address = "" } = socket;
     const addressCount = this.#byAddress.get(address) ?? 0;
     const isFull = this.#count >= this.options.connectionsMax && !this.#dropOldestPending();
-    const isAddressFull = address !== "" && addressCount >= this.#addressMax && !this.#dropOldestPending(address);
+    const isAddressFull =
+      address !== "" && addressCount >= this.#addressMax && !this.#dropOldestPending(address);
     if (isFull || isAddressFull) {
       this.limitReached(isFull ? "connections" : "address-connections");
       return this.#refuse(socket);

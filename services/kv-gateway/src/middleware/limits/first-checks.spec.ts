@@ -12,7 +12,11 @@ const fails = (): never => {
 function call(method: ApiMethod, compares: number) {
   const [done, metBug] = [jest.fn(), jest.fn()];
   const request = etcdserverpb.TxnRequest.encode({ compare: Array(compares).fill({}) }).finish();
-  withFirstChecks(method, "etcdserverpb.TxnRequest", { entriesMax: 10, onBug: metBug })(request, CONTEXT, done);
+  withFirstChecks(method, "etcdserverpb.TxnRequest", { entriesMax: 10, onBug: metBug })(
+    request,
+    CONTEXT,
+    done,
+  );
   return { outcomes: done.mock.calls.flat(), bugs: metBug.mock.calls.flat() };
 }
 

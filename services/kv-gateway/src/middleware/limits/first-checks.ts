@@ -45,7 +45,10 @@ export function withFirstChecks(
       return method(request, context, respondOnce);
     } catch (error) {
       onBug(error);
-      return void respondOnce({ kind: "failed", failure: { ...unknownOutcome("internal"), detail: BUG_MESSAGE } });
+      return void respondOnce({
+        kind: "failed",
+        failure: { ...unknownOutcome("internal"), detail: BUG_MESSAGE },
+      });
     }
   };
 }

@@ -41,7 +41,11 @@ export class QuotaView {
 
   /** Handles a digest from a member, and reloads the quotas if it differs. */
   onDigest(digest: number): void {
-    if (digest === this.#digest || this.#changesDuringReload !== undefined || this.clock.now() < this.#pausedUntil)
+    if (
+      digest === this.#digest ||
+      this.#changesDuringReload !== undefined ||
+      this.clock.now() < this.#pausedUntil
+    )
       return;
     this.#changesDuringReload = [];
     this.#readFrom(EMPTY_BYTES, []);

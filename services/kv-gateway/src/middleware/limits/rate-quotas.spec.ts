@@ -57,7 +57,10 @@ describe("RateQuotas", () => {
       }
     // Ten seconds, and the burst of one.
     expect([Math.round(bytes / 10_000), Math.round(requests / 100)]).toEqual([11, 11]);
-    expect(gateways[1]!.lastSecondUsage({ prefix: utf8("a/"), user: "" }, "writeRate") / 10_000).toBeCloseTo(1, 0);
+    expect(gateways[1]!.lastSecondUsage({ prefix: utf8("a/"), user: "" }, "writeRate") / 10_000).toBeCloseTo(
+      1,
+      0,
+    );
   });
 
   it("makes all gateways wait for the values that a small request has written again", () => {

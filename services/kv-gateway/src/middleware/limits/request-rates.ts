@@ -81,7 +81,8 @@ export class RequestRates {
    */
   #checkQuota({ caller }: CallContext, txn?: Uint8Array): RequestFailure | undefined {
     const failure = caller && this.dependencies.quotas.admitRequest(caller.user);
-    return failure === undefined || (txn !== undefined && isConditionalDelete(tryDecode(decodeTxnRequest, txn)))
+    return failure === undefined ||
+      (txn !== undefined && isConditionalDelete(tryDecode(decodeTxnRequest, txn)))
       ? undefined
       : failure;
   }

@@ -6,7 +6,11 @@ import { SlowReaders } from "./slow-readers";
 import { ENDED_STREAM_CALL, type StreamSink } from "../../call/stream-method";
 
 const MIB = 1024 * 1024;
-const pressure = (isShort: boolean, isFull = false) => ({ isUnderPressure: isShort, isCritical: isFull, recordAllocation: () => undefined });
+const pressure = (isShort: boolean, isFull = false) => ({
+  isUnderPressure: isShort,
+  isCritical: isFull,
+  recordAllocation: () => undefined,
+});
 
 describe("StreamPacer", () => {
   it("lets watch streams send in turns while memory is short, until all have sent", () => {

@@ -185,7 +185,8 @@ export class ActivityMeter implements CallListener {
   }
 
   #close(finished: CurrentSecond): void {
-    const { at, tallies, requests, writes, failedWrites, bytes, failed, totalMs, longestMs, slowest } = finished;
+    const { at, tallies, requests, writes, failedWrites, bytes, failed, totalMs, longestMs, slowest } =
+      finished;
     const total = { requests, writes, failedWrites, bytes };
     const sorted = mapRankings((ranking) => tallies[ranking].sorted());
     this.#totals.prefixes.add(at, sorted.prefixes, total);
@@ -227,7 +228,11 @@ function describeSlowRequest(call: RoutedCall, now: number): Omit<SlowRequest, "
     client: formatConnection(call.address ?? "", call.service),
     user: userOf(call),
     ms: roundToTenths(now - startedAt),
-    waits: { queue: roundToTenths(sentAt - startedAt), network: roundToTenths(Math.max(0, networkMs)), ...inMember },
+    waits: {
+      queue: roundToTenths(sentAt - startedAt),
+      network: roundToTenths(Math.max(0, networkMs)),
+      ...inMember,
+    },
   };
 }
 

@@ -22,10 +22,10 @@ describe("a bug in a meter", () => {
 
   it("leaves a call its one answer", () => {
     jest.spyOn(Histogram.prototype, "observe").mockImplementation(bug);
-    const meter = new CallMeters({ registry: new MetricRegistry(), clock: new VirtualTime() }).createNatsMeter(
-      "kv",
-      "put",
-    );
+    const meter = new CallMeters({
+      registry: new MetricRegistry(),
+      clock: new VirtualTime(),
+    }).createNatsMeter("kv", "put");
     const done = jest.fn();
     metered((_request, _context, respond) => void respond(OK), meter)(EMPTY_BYTES, CONTEXT, done);
     expect(done.mock.calls).toEqual([[OK]]);

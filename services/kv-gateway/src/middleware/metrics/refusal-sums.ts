@@ -32,7 +32,8 @@ export class RefusalSums {
       this.#previousSums = [...this.#sums];
       this.#sums = new Map();
     }
-    const reason = this.#sums.has(exactReason) || this.#sums.size < SUMMED_QUOTAS_MAX ? exactReason : OTHER_QUOTAS_REASON;
+    const reason =
+      this.#sums.has(exactReason) || this.#sums.size < SUMMED_QUOTAS_MAX ? exactReason : OTHER_QUOTAS_REASON;
     const sum = this.#sums.getOrInsert(reason, { time: now, until: now, count: 0, reportedCount: 0 });
     sum.count += 1;
     sum.until = now;

@@ -65,7 +65,10 @@ export class SlowedClients {
     if (this.#current.size > 0) {
       const worst = [...this.#current.values()].sort(compareThrottling).slice(0, NAMES_MAX);
       const slowed = worst.map(({ at: _, ...each }) => ({ ...each, waitedMs: Math.round(each.waitedMs) }));
-      this.#seconds = [{ at: this.#currentSecond, slowed }, ...this.#seconds].slice(0, RANKING_WINDOW_SECONDS);
+      this.#seconds = [{ at: this.#currentSecond, slowed }, ...this.#seconds].slice(
+        0,
+        RANKING_WINDOW_SECONDS,
+      );
       this.#current.clear();
     }
     this.#currentSecond = at;
@@ -77,7 +80,9 @@ export class SlowedClients {
   #currentCounts(kind: Kind, name: string): SlowedCounts {
     const id = `${kind} ${name}`;
     if (!this.#current.has(id) && this.#current.size >= NAMES_PER_SECOND_MAX)
-      for (const leastSlowed of [...this.#current.values()].sort(compareThrottling).slice(NAMES_PER_SECOND_MAX / 2))
+      for (const leastSlowed of [...this.#current.values()]
+        .sort(compareThrottling)
+        .slice(NAMES_PER_SECOND_MAX / 2))
         this.#current.delete(`${leastSlowed.kind} ${leastSlowed.name}`);
     return getOrCreateCounts(this.#current, id, kind, name);
   }
@@ -89,6 +94,11 @@ export class SlowedClients {
   }
 }
 
-function getOrCreateCounts(all: Map<string, SlowedCounts>, id: string, kind: Kind, name: string): SlowedCounts {
+function getOrCreateCounts(
+  all: Map<string, SlowedCounts>,
+  id: string,
+  kind: Kind,
+  name: string,
+): SlowedCounts {
   return all.getOrInsertComputed(id, () => ({ kind, name, at: 0, ...sumThrottling([]) }));
 }

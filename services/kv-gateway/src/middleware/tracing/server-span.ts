@@ -3,7 +3,12 @@ import { decodeHeaderRevision, findOperation, tryDecode } from "@quorate/protoco
 import { guardTelemetry, type Span, type TraceContext } from "@quorate/telemetry";
 import type { CallContext, CallTrace, WatchableRanges } from "../../call/api-method";
 import type { ClientOrigin } from "../../call/client-origin";
-import { grpcStatusOf, toClientStatus, type FailureCode, type RequestFailure } from "../../call/request-failure";
+import {
+  grpcStatusOf,
+  toClientStatus,
+  type FailureCode,
+  type RequestFailure,
+} from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import type { AuditedRequest } from "../audit/audit-entry";
 import { DESCRIBED_OPERATIONS } from "../audit/described-operations";
@@ -75,7 +80,10 @@ export class ServerSpan implements CallTrace {
     const { kind, hasHeader } = DESCRIBED_OPERATIONS[this.operation.method]!;
     // The name in a login that failed may be a password in the wrong field.
     if (kind === "login") this.#set("user.name", this.#describe(request)?.details?.["name"]);
-    this.end(undefined, hasHeader === true ? guardTelemetry("tracing", () => decodeHeaderRevision(outcome.bytes)) : 0);
+    this.end(
+      undefined,
+      hasHeader === true ? guardTelemetry("tracing", () => decodeHeaderRevision(outcome.bytes)) : 0,
+    );
   }
 
   end(failure?: RequestFailure, revision?: number): void {

@@ -30,7 +30,11 @@ interface Flags extends Omit<OutputFlags, "key"> {
 export function auditCommand(): Command {
   return brokerOptions(new Command("audit"))
     .description("show who did what to which keys, by the audit logs of all members")
-    .option("--key <key>", "only requests for this key, and the expiry or revocation of its lease", argToBytes)
+    .option(
+      "--key <key>",
+      "only requests for this key, and the expiry or revocation of its lease",
+      argToBytes,
+    )
     .option("--prefix <key>", "only requests for keys that begin like this", argToBytes)
     .option("--user <name>", "only requests of this user")
     .option(

@@ -36,7 +36,9 @@ export function entryLine(entry: AuditEntry, grants: ReadonlyMap<string, AuditEn
 function callerText(entry: AuditEntry, grants: ReadonlyMap<string, AuditEntry>): string {
   if (entry.operation === "LeaseExpired") {
     const grant = grants.get(entry.lease ?? "");
-    return grant === undefined ? "nobody renewed the lease" : `nobody renewed the lease of ${identityText(grant)}`;
+    return grant === undefined
+      ? "nobody renewed the lease"
+      : `nobody renewed the lease of ${identityText(grant)}`;
   }
   return identityText(entry);
 }

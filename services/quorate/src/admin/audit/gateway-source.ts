@@ -80,7 +80,8 @@ class GatewaySearch {
           message.lines.flatMap((line) => parseAuditEntry(line) ?? []),
         );
       case "done":
-        if (responder.receivedLines < message.sent) this.#warnings.push(`entries of ${gateway} were lost on the way`);
+        if (responder.receivedLines < message.sent)
+          this.#warnings.push(`entries of ${gateway} were lost on the way`);
         if (message.isCut) this.#warnings.push(`${gateway} has older entries that fit, too`);
         break;
       case "failed":
@@ -95,7 +96,9 @@ class GatewaySearch {
   get #unresponsiveMembers(): readonly string[] {
     const responders = [...this.#responders.values()];
     const respondingMembers = new Set(responders.map(({ member }) => member));
-    return respondingMembers.has(undefined) ? [] : [...this.#members].filter((member) => !respondingMembers.has(member));
+    return respondingMembers.has(undefined)
+      ? []
+      : [...this.#members].filter((member) => !respondingMembers.has(member));
   }
 
   #endAnnouncePhase(): void {
@@ -112,7 +115,8 @@ class GatewaySearch {
   }
 
   #endIfComplete(): void {
-    if (!this.#areRespondersKnown || [...this.#responders.values()].some(({ isDone: isOver }) => !isOver)) return;
+    if (!this.#areRespondersKnown || [...this.#responders.values()].some(({ isDone: isOver }) => !isOver))
+      return;
     this.#timer.cancel();
     this.#result.resolve({ entries: this.#entries, warnings: this.#warnings });
   }

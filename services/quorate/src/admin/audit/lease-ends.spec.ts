@@ -73,6 +73,8 @@ describe("the ends of leases", () => {
 
   it("are shown once, although each gateway has recorded them", () => {
     const second = expired(2, "ff", { gateway: "m2", time: "2026-01-01T00:00:01Z" });
-    expect(findLeaseDeletions([put(1, "a", "ff")], [expired(2, "ff"), second])).toMatchObject([{ gateway: "m2" }]);
+    expect(findLeaseDeletions([put(1, "a", "ff")], [expired(2, "ff"), second])).toMatchObject([
+      { gateway: "m2" },
+    ]);
   });
 });

@@ -50,9 +50,10 @@ class Attachments {
 
   /** @param keys All keys that will ever be attached. */
   constructor(keys: readonly string[]) {
-    this.#sortedKeys = Array.from(new Set(keys), (key) => ({ key, start: binaryString(parseKeyText(key)) })).sort(
-      (a, b) => (a.start < b.start ? -1 : 1),
-    );
+    this.#sortedKeys = Array.from(new Set(keys), (key) => ({
+      key,
+      start: binaryString(parseKeyText(key)),
+    })).sort((a, b) => (a.start < b.start ? -1 : 1));
     this.#attached = Buffer.alloc(this.#sortedKeys.length);
   }
 
@@ -65,7 +66,11 @@ class Attachments {
     if (action !== "delete" || deleted === 0) return;
     if (end === undefined) return this.#detach(key);
     const attached = this.#attached;
-    for (let index = attached.indexOf(1, this.#positionOf(key)); index >= 0; index = attached.indexOf(1, index + 1)) {
+    for (
+      let index = attached.indexOf(1, this.#positionOf(key));
+      index >= 0;
+      index = attached.indexOf(1, index + 1)
+    ) {
       const { key: attachedKey, start } = this.#sortedKeys[index]!;
       if (!isSelected(audited, { start, end: `${start}\0` })) break;
       this.#detach(attachedKey);

@@ -18,7 +18,8 @@ export function agentCommand(): Command {
     .action(async (argv: readonly string[], { dataDir }: { readonly dataDir?: string }) => {
       const needsNoDiscovery = argv.some((arg) => /^--(?:nats-url|cluster|help|version)(?:=|$)/.test(arg));
       const { QUORATE_NATS_URL, QUORATE_CLUSTER } = process.env;
-      const skipsDiscovery = dataDir === undefined && (needsNoDiscovery || QUORATE_NATS_URL || QUORATE_CLUSTER);
+      const skipsDiscovery =
+        dataDir === undefined && (needsNoDiscovery || QUORATE_NATS_URL || QUORATE_CLUSTER);
       const localClusterEnv = skipsDiscovery ? {} : await localClusterVariables(dataDir);
       // This command often runs in a member's environment, and must not take the member's metrics port.
       const parse = (_argv: unknown, env: Environment): ReturnType<typeof parseAgentOptions> =>

@@ -47,7 +47,11 @@ function cells(table: Uint8Array): string[][] {
 describe("a list of backups", () => {
   it("shows ages, sizes and the length of each chain", () => {
     const [head, ...rows] = cells(
-      renderBackups({ histories: groupIntoHistories([full, next, orphan]), problems: [] }, NOON + 3 * HOUR, false),
+      renderBackups(
+        { histories: groupIntoHistories([full, next, orphan]), problems: [] },
+        NOON + 3 * HOUR,
+        false,
+      ),
     );
     expect(head).toEqual(["ID", "KIND", "REVISION", "TIME", "AGE", "SIZE", "KEYS", "CHAIN", "ENCRYPTED"]);
     expect(rows).toEqual([

@@ -1,4 +1,10 @@
-import { chainLinksById, unusableBackupIds, type BackupLink, type BackupRepository, type Manifest } from "@quorate/backup";
+import {
+  chainLinksById,
+  unusableBackupIds,
+  type BackupLink,
+  type BackupRepository,
+  type Manifest,
+} from "@quorate/backup";
 import type { AgentStatus, BackupSummary } from "@quorate/backup-agent";
 import { hexId } from "@quorate/base";
 import { durationText, sizeText } from "@quorate/inspection";
@@ -17,7 +23,9 @@ export function renderBackups(
 ): Uint8Array {
   const { histories } = contents;
   const unusableIds = unusableBackupIds(contents);
-  const rows = histories.flatMap(({ id, ownBackups: made }) => made.map((manifest) => ({ manifest, history: id })));
+  const rows = histories.flatMap(({ id, ownBackups: made }) =>
+    made.map((manifest) => ({ manifest, history: id })),
+  );
   const links = chainLinksById(rows.map(({ manifest }) => manifest).filter(({ id }) => !unusableIds.has(id)));
   if (isJson)
     return jsonLine(

@@ -146,7 +146,10 @@ export class BrokerConnection implements AsyncDisposable {
 }
 
 /** Passes on the broker's permission errors. Other transport notices, such as a reconnect, don't concern the user. */
-function reportIfDenied(denied: DeniedRequest, logFields: Readonly<Record<string, unknown>> | undefined): void {
+function reportIfDenied(
+  denied: DeniedRequest,
+  logFields: Readonly<Record<string, unknown>> | undefined,
+): void {
   const notice = logFields?.["notice"] as TransportNotice | undefined;
   if (notice?.kind === "permission-denied") denied.reportDenied(notice.subject);
 }

@@ -105,14 +105,20 @@ async function prune(
  *
  * @throws {CommandError} The flags select nothing, or no restorable backup would be left.
  */
-function planRemoval(contents: TargetContents, policy: RetentionPolicy | undefined, flags: PruneFlags): Manifest[] {
+function planRemoval(
+  contents: TargetContents,
+  policy: RetentionPolicy | undefined,
+  flags: PruneFlags,
+): Manifest[] {
   const { histories, covered } = contents;
   const discarded = (flags.removeHistory ?? []).map((id) => requireHistory(histories, id));
   if (policy === undefined && discarded.length === 0)
     throw usageError("Say what to remove: --remove-history with a history above, or a --keep-* option.");
   const staying = histories.filter((history) => !discarded.includes(history));
   const unusableIds = unusableBackupIds(contents);
-  if (!staying.some(({ backups }) => chainLinksById(backups.filter(({ id }) => !unusableIds.has(id))).size > 0))
+  if (
+    !staying.some(({ backups }) => chainLinksById(backups.filter(({ id }) => !unusableIds.has(id))).size > 0)
+  )
     throw new CommandError("No backup that can be restored would be left, so nothing is removed.");
   const removed = new Set(planDiscard(contents, discarded));
   if (policy !== undefined)

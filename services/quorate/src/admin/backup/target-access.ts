@@ -62,7 +62,11 @@ export async function withRepository<T>(
   // With --from, a cluster is queried only if the flags or admin/env.sh name it. A broker on this machine may belong to another cluster.
   const isClusterNamed = flags.dataDir !== undefined || findInstallation(flags) !== undefined;
   const running = target ?? (isClusterNamed ? await activeAgentTarget(flags) : undefined);
-  const remembered = await findRememberedBackups({ target: from, s3Files: target?.s3Files }, flags.dataDir, running);
+  const remembered = await findRememberedBackups(
+    { target: from, s3Files: target?.s3Files },
+    flags.dataDir,
+    running,
+  );
   const ownBackups = filterByCluster(remembered, cluster);
   // Only a running agent reports `createdAt`. The history that a stopped member remembers may have been replaced since.
   const reportedByAgent = ownBackups.find(({ createdAt }) => createdAt !== undefined);
@@ -80,7 +84,8 @@ async function resolveClusterName(store: BlobStore, flags: StoreFlags): Promise<
   const requested = flags.cluster ?? process.env["QUORATE_CLUSTER"];
   const clusters = await listClusterNames(store, printWarning);
   const [only = "none"] = clusters;
-  if (clusters.length === 0 || (requested ? clusters.includes(requested) : clusters.length === 1)) return requested || only;
+  if (clusters.length === 0 || (requested ? clusters.includes(requested) : clusters.length === 1))
+    return requested || only;
   const names = clusters.map((name) => `"${name}"`).join(", ");
   throw requested
     ? new CommandError(

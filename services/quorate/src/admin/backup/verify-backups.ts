@@ -52,7 +52,9 @@ export async function verify(
     ...(id !== undefined && { backup: id }),
   };
   const args = process.argv.slice(2).filter((arg) => arg !== "--all" && arg !== id);
-  const restorePoint = await findRestorePoint(repository, choice, ({ point }) => rewriteCommandLine(args, [], [point.id]));
+  const restorePoint = await findRestorePoint(repository, choice, ({ point }) =>
+    rewriteCommandLine(args, [], [point.id]),
+  );
   tuneForBulkData();
   const { point } = await restorePoint.read(async (plan, state): Promise<RestorePlan> => {
     using rows = new RowProgress(plan.point);
@@ -75,8 +77,12 @@ export async function verify(
 async function verifyAllChecksums(repository: BackupRepository): Promise<void> {
   const { manifests: listed, problems } = await repository.list(() => false);
   // A continuous backup writes its first segments while its full backup is still running. Those are skipped.
-  const streamsWithFullBackup = new Set(listed.flatMap(({ kind, stream }) => (kind === "full" && stream ? stream.id : [])));
-  const manifests = listed.filter(({ stream }) => stream === undefined || streamsWithFullBackup.has(stream.id));
+  const streamsWithFullBackup = new Set(
+    listed.flatMap(({ kind, stream }) => (kind === "full" && stream ? stream.id : [])),
+  );
+  const manifests = listed.filter(
+    ({ stream }) => stream === undefined || streamsWithFullBackup.has(stream.id),
+  );
   // Problems of listed backups are left out here, because reading them below finds these again.
   const faults = problems.filter((problem) => !listed.some((manifest) => manifest.id === problem.id));
   for (const { error } of faults) process.stderr.write(textLine(error.message));

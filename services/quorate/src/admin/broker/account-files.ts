@@ -61,11 +61,17 @@ export function importingAccounts({ account, importers, anyClient }: AccountFlag
  * @throws {CommandError} Only some of the users are managed by `nsc`.
  */
 export function accountFiles(
-  clusterAccount: { readonly cluster: ClusterName; readonly name: string; readonly logins: readonly BrokerLogin[] },
+  clusterAccount: {
+    readonly cluster: ClusterName;
+    readonly name: string;
+    readonly logins: readonly BrokerLogin[];
+  },
   others: readonly ImportingAccount[],
 ): WrittenFile[] {
   const servers = clusterAccount.logins.filter(servesApplications).map(inboxTokenOf);
-  const streams = others.flatMap((other) => accountStreams({ ...clusterAccount, serverInboxTokens: servers }, other));
+  const streams = others.flatMap((other) =>
+    accountStreams({ ...clusterAccount, serverInboxTokens: servers }, other),
+  );
   const unsigned = clusterAccount.logins.filter((login) => !("isSigned" in login && login.isSigned));
   if (unsigned.length === 0) return [streamsFile({ ...clusterAccount, serverInboxTokens: servers }, others)];
   if (unsigned.length < clusterAccount.logins.length)
@@ -78,7 +84,11 @@ export function accountFiles(
     instruction: `include it in the account ${account} of every broker, then reload (nats-server --signal reload)`,
   });
   return [
-    accountFile("permissions.conf", clusterAccount.name, formatAccountUsers(clusterAccount.cluster, clusterAccount.logins)),
+    accountFile(
+      "permissions.conf",
+      clusterAccount.name,
+      formatAccountUsers(clusterAccount.cluster, clusterAccount.logins),
+    ),
     ...others.map(({ name }) => accountFile(`account-${name}.conf`, name, "")),
   ];
 }
@@ -88,11 +98,15 @@ export function servesApplications({ roles }: PlannedLogin): boolean {
 }
 
 /** Returns the list of the exports and imports, for accounts that `nsc` keeps. */
-export function streamsFile(clusterAccount: ClusterAccount, others: readonly ImportingAccount[]): WrittenFile {
+export function streamsFile(
+  clusterAccount: ClusterAccount,
+  others: readonly ImportingAccount[],
+): WrittenFile {
   const streams = others.flatMap((other) => accountStreams(clusterAccount, other));
   return {
     name: "streams.txt",
     text: streams.map(({ from, to, subject }) => `${from} ${to} ${subject}\n`).join(""),
-    instruction: "each line is FROM TO SUBJECT: with nsc, let FROM export this stream privately, and TO import it",
+    instruction:
+      "each line is FROM TO SUBJECT: with nsc, let FROM export this stream privately, and TO import it",
   };
 }

@@ -78,7 +78,9 @@ describe("quorate broker-config", () => {
 
   it("tells the broker of a member who hears which prefixes, until --events all", () => {
     const heard = (): unknown =>
-      readApplicationLogins(join(out, "credentials")).map(({ eventPrefixes: hears }) => hears?.map(decodeUtf8));
+      readApplicationLogins(join(out, "credentials")).map(({ eventPrefixes: hears }) =>
+        hears?.map(decodeUtf8),
+      );
     write({ events: "a=x/,a=y%2c/" });
     expect(heard()).toEqual([["x/", "y,/"], []]);
     rmSync(join(out, "permissions.conf"));
@@ -220,7 +222,9 @@ describe("quorate broker-config", () => {
     const admitted = (flags: object): string[] => {
       write(flags);
       cpSync(join(out, "credentials"), join(out, "copy"), { recursive: true });
-      return readApplicationLogins(join(out, "copy")).map((login) => ("user" in login ? login.user : login.name));
+      return readApplicationLogins(join(out, "copy")).map((login) =>
+        "user" in login ? login.user : login.name,
+      );
     };
     beforeEach(() => void admitted({}));
 

@@ -161,10 +161,13 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   const operator = chooseOperator(flags, outDir);
   const applications = planned.filter(isApplication);
   const oldRights = readWrittenRights(outDir, flags.account);
-  const previousPrefixes = flags.events === undefined ? prefixesOfLastRun(oldRights, directory, applications) : undefined;
+  const previousPrefixes =
+    flags.events === undefined ? prefixesOfLastRun(oldRights, directory, applications) : undefined;
   const names = [...applications.map(givenName), ...accounts.map(({ name }) => name)];
-  const eventPrefixesOf = previousPrefixes ?? parseEventsFlag(flags.events === "all" ? undefined : flags.events, names);
-  const eventPrefixBytesOf = (name: string): Uint8Array[] | undefined => eventPrefixesOf(name)?.map(eventPrefixBytes);
+  const eventPrefixesOf =
+    previousPrefixes ?? parseEventsFlag(flags.events === "all" ? undefined : flags.events, names);
+  const eventPrefixBytesOf = (name: string): Uint8Array[] | undefined =>
+    eventPrefixesOf(name)?.map(eventPrefixBytes);
   // If the last run's files are missing, an existing credentials directory is the only sign that users may have secrets elsewhere. `nsc` keeps its users' keys itself.
   const mayHaveSecret = (name: string): boolean =>
     operator?.kind !== "nsc" && (oldRights?.has(name) ?? existsSync(directory));
@@ -176,14 +179,17 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const users = planned.map((login): User => ({
     ...login,
-    ...(operator === undefined ? keptOrNewSecret(directory, login.name) : plannedCreds(directory, login.name)),
+    ...(operator === undefined
+      ? keptOrNewSecret(directory, login.name)
+      : plannedCreds(directory, login.name)),
     ...(isApplication(login) && { eventPrefixes: eventPrefixBytesOf(givenName(login)) }),
   }));
   const tokens = [...users.map(({ inbox }) => inbox), ...accounts.flatMap((account) => account.inboxTokens)];
   const duplicate = tokens.find((token, index) => tokens.indexOf(token) < index);
   if (duplicate !== undefined)
     throw usageError(`The user ${duplicate} is given twice. Each needs an inbox of its own.`);
-  for (const login of applications) writeEventPrefixes(directory, login.name, eventPrefixesOf(givenName(login)));
+  for (const login of applications)
+    writeEventPrefixes(directory, login.name, eventPrefixesOf(givenName(login)));
   const access: Access = {
     cluster,
     users,
@@ -191,7 +197,9 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
     anonymousEventPrefixes: eventPrefixBytesOf(""),
   };
   const files =
-    operator === undefined ? configurationFiles(access, flags) : operatorFiles(access, operator, outDir, warn);
+    operator === undefined
+      ? configurationFiles(access, flags)
+      : operatorFiles(access, operator, outDir, warn);
   for (const { name, text, isSecret } of files) {
     const path = join(outDir, name);
     if (isSecret === true) rmSync(path, { force: true }); // an existing file would keep its mode
@@ -200,7 +208,8 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   if (previousPrefixes !== undefined)
     warn("Kept --events of the last run. --events all lets everybody hear all changes.");
   const newRights = readWrittenRights(outDir, flags.account)!;
-  const changed = oldRights === undefined ? [] : replacedSecrets(oldRights, newRights).map(({ principal }) => principal);
+  const changed =
+    oldRights === undefined ? [] : replacedSecrets(oldRights, newRights).map(({ principal }) => principal);
   for (const user of new Set([...usersWithMissingSecret, ...changed]))
     warn(
       `New secret for ${user}. Copy ${secretPath(user)} to its process before you reload the brokers, because the old one stops working then.`,
@@ -215,11 +224,17 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
       warn(`No longer admitted: ${principal}.`);
       // If a removed account's file still had its imports, a broker would refuse the reload, and everybody would keep their access.
       const imports = join(outDir, `${principal}.conf`);
-      if (principal.startsWith("account-") && existsSync(imports)) writeFileSync(imports, formatExportsAndImports(principal, []));
+      if (principal.startsWith("account-") && existsSync(imports))
+        writeFileSync(imports, formatExportsAndImports(principal, []));
     }
   }
   const userNames = planned.map(({ name }) => name);
-  for (const path of writeSecretList(directory, userNames, [...(oldRights?.keys() ?? [])], flags.admitsAdmins))
+  for (const path of writeSecretList(
+    directory,
+    userNames,
+    [...(oldRights?.keys() ?? [])],
+    flags.admitsAdmins,
+  ))
     warn(`${path} is now listed as removed. Copy all of credentials/ to each member with --nats-clients.`);
   const inboxHint = (token: string): string =>
     `other NATS clients need the inbox prefix ${new Subjects(cluster).inbox(token)}`;
@@ -268,7 +283,8 @@ function configurationFiles(
               allowsAnonymous: flags.anyClient ?? false,
               anonymousEventPrefixes: anonymousHears,
             }),
-            instruction: "include it in the configuration of every broker, then reload (nats-server --signal reload)",
+            instruction:
+              "include it in the configuration of every broker, then reload (nats-server --signal reload)",
           },
         ]
       : accountFiles({ cluster, name: flags.account, logins }, accounts);
@@ -301,7 +317,10 @@ function keptOrNewSecret(directory: string, name: string): Pick<User, "secret" |
 /** Returns the `.creds` path and inbox token of a user. A new user has no key yet, so its inbox is named after the user. An existing user keeps its inbox, on which a process may be listening. */
 function plannedCreds(directory: string, name: string): Pick<User, "secret" | "inbox"> {
   const secret = join(directory, `${name}.creds`);
-  return { secret, inbox: existsSync(secret) ? inboxTokenOf(readOrCreateIdentity(secret)) : name.replaceAll(".", "_") };
+  return {
+    secret,
+    inbox: existsSync(secret) ? inboxTokenOf(readOrCreateIdentity(secret)) : name.replaceAll(".", "_"),
+  };
 }
 
 /** Returns the identity in a secret file. Writes a new secret if the file doesn't exist. */
@@ -401,7 +420,9 @@ export function plannedLogins(flags: Partial<Flags>): PlannedLogin[] {
   });
   if (planned.length === 0)
     throw usageError("No users are named. Give --nodes, --gateways, --fanouts and so on.");
-  const duplicate = planned.find(({ name }, index) => planned.findIndex((other) => other.name === name) < index);
+  const duplicate = planned.find(
+    ({ name }, index) => planned.findIndex((other) => other.name === name) < index,
+  );
   if (duplicate !== undefined) throw usageError(`${duplicate.name} is named twice.`);
   return planned;
 }

@@ -69,7 +69,9 @@ export function eventPrefixesByName(rights: Rights | undefined): Map<string, str
   for (const [principal, granted] of rights ?? []) {
     const name = principal === ANONYMOUS ? "" : /^(?:client|admin|account)-(.*)/.exec(principal)?.[1];
     if (name === undefined) continue;
-    const events = granted.flatMap((right) => /^subscribe quorate\.[^.]+\.event\.(.*)/.exec(right)?.[1] ?? []);
+    const events = granted.flatMap(
+      (right) => /^subscribe quorate\.[^.]+\.event\.(.*)/.exec(right)?.[1] ?? [],
+    );
     prefixesByName.set(name, events.includes(">") ? undefined : events.map(toKeyPrefix));
   }
   return prefixesByName;
@@ -86,7 +88,10 @@ function toKeyPrefix(tokens: string): string {
 }
 
 /** Returns the users whose secret is new. A user's inbox is named after its login, so that part of the subjects changes. */
-export function replacedSecrets(before: Rights, after: Rights): { principal: string; from: string; to: string }[] {
+export function replacedSecrets(
+  before: Rights,
+  after: Rights,
+): { principal: string; from: string; to: string }[] {
   return [...after].flatMap(([principal, rights]) => {
     if (principal === ANONYMOUS || principal.startsWith("account-")) return [];
     const from = findInbox(before.get(principal) ?? []);

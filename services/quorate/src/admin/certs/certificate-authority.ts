@@ -92,7 +92,9 @@ export class CertificateAuthority {
 
   #currentPair(): CertificatePair {
     const key = readSmallFile(`${this.path}.key`).toString();
-    const cert = this.#certificates().find((pem) => new X509Certificate(pem).checkPrivateKey(createPrivateKey(key)));
+    const cert = this.#certificates().find((pem) =>
+      new X509Certificate(pem).checkPrivateKey(createPrivateKey(key)),
+    );
     if (cert === undefined)
       throw new CommandError(`${this.path}.key is not the key of a certificate in ${this.path}.crt.`);
     return { cert, key };

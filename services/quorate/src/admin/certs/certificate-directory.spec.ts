@@ -57,9 +57,15 @@ describe("CertificateDirectory", () => {
   });
 
   it("knows its owners, and which hosts a certificate lacks", () => {
-    expect(directory.owners.map(({ kind, name }) => `${kind}/${name}`)).toEqual(["members/m1", "clients/app"]);
+    expect(directory.owners.map(({ kind, name }) => `${kind}/${name}`)).toEqual([
+      "members/m1",
+      "clients/app",
+    ]);
     expect(directory.missingHosts({ ...m1, hosts: ["10.0.0.1", "FD00:0::1", "m1.example"] })).toEqual([]);
-    expect(directory.missingHosts({ ...m1, hosts: ["10.0.0.2", "example"] })).toEqual(["10.0.0.2", "example"]);
+    expect(directory.missingHosts({ ...m1, hosts: ["10.0.0.2", "example"] })).toEqual([
+      "10.0.0.2",
+      "example",
+    ]);
     expect(directory.createAuthorities(DAYS)).toBe(false);
   });
 

@@ -181,7 +181,11 @@ export class CertificateDirectory {
     const directory = this.directoryOf(owner);
     if (owner.kind === "members") {
       replaceFile(join(directory, "peer-ca.crt"), this.#members.trusted, WORLD_READABLE);
-      replaceFile(join(directory, "revoked.crl"), readSmallFile(this.#revokedPath).toString(), WORLD_READABLE);
+      replaceFile(
+        join(directory, "revoked.crl"),
+        readSmallFile(this.#revokedPath).toString(),
+        WORLD_READABLE,
+      );
     }
     replaceFile(join(directory, LAST_WRITTEN_FILE), this.#clients.trusted, WORLD_READABLE);
   }

@@ -23,7 +23,8 @@ export const DEFAULT_CA_DAYS = "3650";
 const DAYS_ALLOWED = { min: 1, max: 36_500 };
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,63}$/;
 const HOST = /^(?:\*\.)?[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9])?$/;
-const INIT_CLUSTER_HINT = "If quorate init made the cluster, run it again, and then each machine's install.sh.";
+const INIT_CLUSTER_HINT =
+  "If quorate init made the cluster, run it again, and then each machine's install.sh.";
 const PURPOSE =
   "For development and small clusters: the keys of the CAs are in DIR/authorities, without a password. Keep them off the members.";
 
@@ -60,7 +61,9 @@ function createCommand(): Command {
       for (const owner of owners) {
         const alreadyExists = directory.has(owner);
         if (!alreadyExists) directory.issue(owner, days);
-        print(`\n# ${directory.directoryOf(owner)}: ${alreadyExists ? "kept; quorate certs renew replaces it" : "new"}`);
+        print(
+          `\n# ${directory.directoryOf(owner)}: ${alreadyExists ? "kept; quorate certs renew replaces it" : "new"}`,
+        );
         print(optionsText(owner, directory.directoryOf(owner)).trimEnd());
       }
     });

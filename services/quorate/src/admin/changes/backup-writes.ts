@@ -45,7 +45,8 @@ interface SpanSplit {
   readonly gapReason?: string;
 }
 
-const RESTORED_GAP_REASON = "The cluster was restored or recovered here, and has given up or skipped revisions";
+const RESTORED_GAP_REASON =
+  "The cluster was restored or recovered here, and has given up or skipped revisions";
 
 /**
  * Yields the writes and gaps of a span of revisions from the backups, oldest first.
@@ -63,7 +64,12 @@ export async function* backupWrites(
   try {
     const { choice, selection, client } = options;
     const pointChoice = { ...choice, toRevision: `${until}` };
-    await using ownBackup = await openOwnBackup(pointChoice, selection.range, client, (histories) => (past = histories));
+    await using ownBackup = await openOwnBackup(
+      pointChoice,
+      selection.range,
+      client,
+      (histories) => (past = histories),
+    );
     split = yield* readFromOneChain(ownBackup, span, options);
   } catch (error) {
     split = splitOfRefusal(error, span, past);
@@ -88,7 +94,8 @@ async function* readFromOneChain(
   const after = Math.max(span.after, sincePoint?.revision ?? 0);
   if (after >= until) return undefined;
   const fork = ownBackup.past.find(({ history }) => history === opened.history)?.revision ?? Infinity;
-  if (fork < until && choice.history === undefined) return { after, splitRevision: fork, gapReason: RESTORED_GAP_REASON };
+  if (fork < until && choice.history === undefined)
+    return { after, splitRevision: fork, gapReason: RESTORED_GAP_REASON };
   const chain = historyStart(opened.point) < until ? opened.point : earlierChain(opened, until);
   if (chain === undefined)
     return { after, splitRevision: until - 1, gapReason: "No backup has the state before this revision" };
@@ -100,7 +107,9 @@ async function* readFromOneChain(
   const start = Math.max(after, replayed.start);
   if (start > after) yield { kind: "gap", gap: { after, until: start, reason: "A backup is corrupt" } };
   const timeline = await exactTimeline(opened, { after, until });
-  for (const { reachedRevision: reached, events } of history.events(start, (key) => isSelected(key, selection))) {
+  for (const { reachedRevision: reached, events } of history.events(start, (key) =>
+    isSelected(key, selection),
+  )) {
     options.onProgress(reached);
     const writes = events.map(({ event: { kind, main, kv }, previous }): PastWrite => ({
       key: decodeUtf8(kv.key),
@@ -123,7 +132,9 @@ function historyStart({ chain }: BackupChain): number {
 
 /** Finds an older chain that leads to a revision. A full backup of a compacted revision has its state, but not the write that produced it. The backups before it may have that write. */
 function earlierChain({ history }: OpenRestorePoint, revision: number): BackupChain | undefined {
-  const others = history.backups.filter((backup) => backup.kind !== "full" || backup.compactRevision < revision);
+  const others = history.backups.filter(
+    (backup) => backup.kind !== "full" || backup.compactRevision < revision,
+  );
   try {
     return chainTo(others, { revision });
   } catch (error) {
@@ -184,5 +195,9 @@ function splitOfRefusal(error: unknown, { after, until }: RevisionSpan, past: re
   // The planner offers only the last revisions of backups, but the cluster may have been restored to a revision within one.
   const fork = lastBefore(past.map(({ revision }) => revision));
   const splitRevision = Math.max(fork, lastBefore(offered));
-  return { after, splitRevision, gapReason: splitRevision > 0 && splitRevision === fork ? RESTORED_GAP_REASON : refusal.message };
+  return {
+    after,
+    splitRevision,
+    gapReason: splitRevision > 0 && splitRevision === fork ? RESTORED_GAP_REASON : refusal.message,
+  };
 }

@@ -51,7 +51,8 @@ export class TextOutput implements ChangeOutput {
 
   gap({ after, until, reason: why, time }: TimedGap): Uint8Array {
     const revisions = after + 1 === until ? `revision ${until}` : `revisions ${after + 1} to ${until}`;
-    const period = time === undefined ? "" : ` (${formatUtcSecond(time.earliest)} to ${formatUtcSecond(time.latest)})`;
+    const period =
+      time === undefined ? "" : ` (${formatUtcSecond(time.earliest)} to ${formatUtcSecond(time.latest)})`;
     return textLines([`GAP: the changes of ${revisions}${period} are unknown. ${why.replace(/\.?$/, ".")}`]);
   }
 

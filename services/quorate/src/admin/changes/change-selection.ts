@@ -94,8 +94,13 @@ function isNoisePrefix(key: Uint8Array): boolean {
  *
  * @param path Where a built-in kind is stored, if only that kind is selected.
  */
-function rangesToRead(registryPrefix: string, path: string | undefined, namespace: string | undefined): KeyRange[] {
-  if (namespace === undefined) return [prefix(path === undefined ? registryPrefix : `${registryPrefix}${path}/`)];
+function rangesToRead(
+  registryPrefix: string,
+  path: string | undefined,
+  namespace: string | undefined,
+): KeyRange[] {
+  if (namespace === undefined)
+    return [prefix(path === undefined ? registryPrefix : `${registryPrefix}${path}/`)];
   if (path === "namespaces") return [exactly(`${registryPrefix}${path}/${namespace}`)];
   if (path !== undefined) return [prefix(`${registryPrefix}${path}/${namespace}/`)];
   // Any resource may have keys in the namespace, even one whose definition was deleted. So everything between the busy resources is read.

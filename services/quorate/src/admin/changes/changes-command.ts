@@ -94,7 +94,8 @@ async function showChanges(
       selection,
       period,
       compare: { showNoise, showSecrets: flags.showSecrets, spansWrites: isSnapshot },
-      timesOf: (revisions) => (isSnapshot ? Promise.resolve(undefined) : fetchRevisionTimes(revisions, client)),
+      timesOf: (revisions) =>
+        isSnapshot ? Promise.resolve(undefined) : fetchRevisionTimes(revisions, client),
     });
     try {
       await print(
@@ -119,7 +120,10 @@ async function showChanges(
       selection.builtInKind === undefined &&
       Object.values(report.counts).every((count) => count === 0)
     )
-      printToStderr(context, `"${flags.kind}" is no built-in kind, so only custom resources were searched for it.`);
+      printToStderr(
+        context,
+        `"${flags.kind}" is no built-in kind, so only custom resources were searched for it.`,
+      );
     if (output !== JSON_OUTPUT) printToStderr(context, ...closingHints(summary, period.until !== undefined));
   });
 }
@@ -151,7 +155,10 @@ function parsePeriod(flags: ChangesFlags): Period {
   return { since, until };
 }
 
-async function* fromHistory(context: RunContext, cluster: string | undefined): AsyncGenerator<PastItem, void> {
+async function* fromHistory(
+  context: RunContext,
+  cluster: string | undefined,
+): AsyncGenerator<PastItem, void> {
   const { flags, selection, period, client, bar } = context;
   const span = await resolveRevisionSpan(period, selection, client);
   const isEtcd = (await fetchRevisionTimes([span.until], client)) === undefined;
@@ -159,7 +166,11 @@ async function* fromHistory(context: RunContext, cluster: string | undefined): A
     throw new CommandError(
       `${hideQuotedCredentials(flags.from)} is no file. At an etcd, --from takes the file of one snapshot.`,
     );
-  if (isEtcd) printToStderr(context, "etcd doesn't record when a revision was written, so these changes have no times.");
+  if (isEtcd)
+    printToStderr(
+      context,
+      "etcd doesn't record when a revision was written, so these changes have no times.",
+    );
   const beginsAfter = (revision: number): void =>
     printToStderr(
       context,

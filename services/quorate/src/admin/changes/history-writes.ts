@@ -45,7 +45,8 @@ export async function* historyWrites(
     return { batches, events: [], nextIndex: 0, reached: after };
   });
   let lastRevision = after;
-  const onWait = (seconds: number): void => (seconds < IDLE_TIMEOUT_SECONDS ? onProgress(lastRevision) : abortController.abort());
+  const onWait = (seconds: number): void =>
+    seconds < IDLE_TIMEOUT_SECONDS ? onProgress(lastRevision) : abortController.abort();
   for (;;) {
     const hasMore = await withProgress(onWait, Promise.all(streams.map(refill))).catch((error: unknown) => {
       if (!abortController.signal.aborted) throw error;
@@ -89,7 +90,8 @@ async function refill(stream: RangeStream): Promise<boolean> {
 
 /** Returns the stream whose next event has the lowest revision. A stream that has run into a compaction comes next once the others have delivered all events of the last revision before it. */
 function earliestStream(streams: readonly RangeStream[]): RangeStream {
-  const nextRevision = (stream: RangeStream): number => stream.events[stream.nextIndex]?.revision ?? stream.reached + 0.5;
+  const nextRevision = (stream: RangeStream): number =>
+    stream.events[stream.nextIndex]?.revision ?? stream.reached + 0.5;
   return streams.reduce((first, stream) => (nextRevision(stream) < nextRevision(first) ? stream : first));
 }
 

@@ -49,17 +49,22 @@ export async function resolveRevisionSpan(
 ): Promise<RevisionSpan> {
   const { since, until } = period;
   const { revision: newest } = await currentHeader(selection, client);
-  if (hasTime(period) && (await fetchRevisionTimes([newest], client)) === undefined) throw usageError(NO_TIMES_MESSAGE);
+  if (hasTime(period) && (await fetchRevisionTimes([newest], client)) === undefined)
+    throw usageError(NO_TIMES_MESSAGE);
   for (const moment of [since, until])
     if (moment !== undefined && "revision" in moment && moment.revision > newest + Number(moment === since))
       throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${newest}.`);
   const span = { after: EMPTY_REVISION, until: newest };
   if (since !== undefined)
     span.after =
-      "revision" in since ? since.revision - 1 : ((await findRevisionInHistory(since, selection, client))?.revision ?? 0);
+      "revision" in since
+        ? since.revision - 1
+        : ((await findRevisionInHistory(since, selection, client))?.revision ?? 0);
   if (until !== undefined)
     span.until =
-      "revision" in until ? until.revision : ((await latestRevisionAt(until.time, selection, client)) ?? newest);
+      "revision" in until
+        ? until.revision
+        : ((await latestRevisionAt(until.time, selection, client)) ?? newest);
   return { after: Math.max(span.after, EMPTY_REVISION), until: span.until };
 }
 

@@ -42,7 +42,8 @@ export async function* snapshotWrites(
         yield* deletedBefore(live.key);
         const before = old.done !== true && equalBytes(old.value.key, live.key) ? old.value : undefined;
         if (before !== undefined) old = saved.next();
-        if (before === undefined || !equalBytes(before.value, live.value)) writes.push(toPastWrite(before, live));
+        if (before === undefined || !equalBytes(before.value, live.value))
+          writes.push(toPastWrite(before, live));
       }
       onCompared(page.keyValues.length);
       yield* flush();

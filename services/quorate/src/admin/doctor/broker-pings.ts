@@ -45,7 +45,9 @@ function oldBrokerFinding(gateways: readonly GatewayFacts[]): Finding | undefine
 function intervalFinding(measured: readonly PingInterval[], brokersInUse: number): Finding {
   // Several addresses may lead to one broker.
   const seconds = new Map(measured.map(({ broker, intervalMs }) => [broker, Math.round(intervalMs / 1000)]));
-  const slow = [...seconds].flatMap(([broker, interval]) => (1000 * interval > PING_INTERVAL_MS_MAX ? broker : []));
+  const slow = [...seconds].flatMap(([broker, interval]) =>
+    1000 * interval > PING_INTERVAL_MS_MAX ? broker : [],
+  );
   if (slow.length > 0)
     return warning(SUBJECT, {
       text: `the ping interval of ${slow.join(", ")} is above ${PING_INTERVAL_MS_MAX / 1000} s, so ${CONSEQUENCE}: for 6 to 8 minutes with NATS's default`,

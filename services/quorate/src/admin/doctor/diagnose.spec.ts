@@ -63,7 +63,10 @@ function withOverview(
     },
     ...change,
   }));
-  const members = listed.map((seen, at) => ({ ...member(at + 1, {}, seen.role === "learner"), overviewEntry: seen }));
+  const members = listed.map((seen, at) => ({
+    ...member(at + 1, {}, seen.role === "learner"),
+    overviewEntry: seen,
+  }));
   const serviceCounts = { gateways: 5, fanouts: 5, brokers: 5 };
   return {
     ...sound,

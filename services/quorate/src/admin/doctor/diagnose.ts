@@ -61,7 +61,9 @@ export function diagnose(input: DiagnosisInput): Finding[] {
   const overview = input.overview ?? overviewFromStatuses(input);
   const { members } = overview;
   // Without an overview, a member that can't be queried from here may still be running, so it isn't judged.
-  const membersWithKnownState = members.filter(({ state, isUnstarted }) => state !== undefined || isUnstarted);
+  const membersWithKnownState = members.filter(
+    ({ state, isUnstarted }) => state !== undefined || isUnstarted,
+  );
   const witness = summarizeWitness(members);
   const sites = groupBySite(members);
   const standbySites = sites.filter(({ standby }) => standby).map(({ name }) => name);
@@ -72,7 +74,10 @@ export function diagnose(input: DiagnosisInput): Finding[] {
       : []),
     ...(input.overview
       ? findProblems(overview)
-      : findProblems({ ...overview, members: membersWithKnownState }, { hasLeader: true, hasAutoHeal: undefined })),
+      : findProblems(
+          { ...overview, members: membersWithKnownState },
+          { hasLeader: true, hasAutoHeal: undefined },
+        )),
     ...input.members.flatMap(clientAddressFindings),
     // A topology that can't lose a site is the operator's choice, so it is no warning.
     ...sites.map((site) => ok(`site ${site.name}`, siteText(site))),
@@ -83,7 +88,9 @@ export function diagnose(input: DiagnosisInput): Finding[] {
     ...input.topologyAdvice.map((advice) => warning("members", advice)),
     ...input.otherFindings,
   ];
-  const subjectsWithProblems = new Set(findings.filter(({ state }) => state !== "ok").map(({ subject }) => subject));
+  const subjectsWithProblems = new Set(
+    findings.filter(({ state }) => state !== "ok").map(({ subject }) => subject),
+  );
   return findings
     .filter(({ state, subject }) => state !== "ok" || !subjectsWithProblems.has(subject))
     .sort((a, b) => SEVERITY[a.state] - SEVERITY[b.state]);
@@ -122,8 +129,13 @@ function majorityFinding(overview: BasicOverview, input: DiagnosisInput): Findin
   );
   const withoutAddress = examined.filter(cannotBeQueried).length;
   if (input.overview === undefined && withoutAddress > 0)
-    return ok("majority", `there is a leader; ${withoutAddress} of ${voters} voters have no client address to ask`);
-  const respondingCount = examined.filter(({ status, overviewEntry }) => (status ?? overviewEntry?.state) !== undefined).length;
+    return ok(
+      "majority",
+      `there is a leader; ${withoutAddress} of ${voters} voters have no client address to ask`,
+    );
+  const respondingCount = examined.filter(
+    ({ status, overviewEntry }) => (status ?? overviewEntry?.state) !== undefined,
+  ).length;
   const count = `${up} of ${voters} voters ${up === respondingCount ? "answer" : "can vote"}`;
   // The cluster has a leader, so a majority runs, although doctor can't reach it.
   if (input.overview === undefined && spare < 0)
@@ -176,7 +188,10 @@ function clientAddressFindings(examined: ExaminedMember): Finding[] {
   const advice = overviewEntry
     ? {
         text: `it runs, but can't be asked at its client address: ${failure}`,
-        remedy: overviewEntry.peerUrls.length === 0 ? `Check that a gateway runs at this address. ${remedy}` : remedy,
+        remedy:
+          overviewEntry.peerUrls.length === 0
+            ? `Check that a gateway runs at this address. ${remedy}`
+            : remedy,
       }
     : {
         text: `it can't be asked from here: ${failure}`,
@@ -219,7 +234,10 @@ function serviceFindings({ details, time }: BasicOverview): Finding[] {
     ...credentials
       .filter(({ renewBy }) => time < renewBy)
       .map((credential) =>
-        ok("credentials", `${credential.owner}: ${expiryText(credential, time)}, on ${formatUtcMinute(credential.expiresAt)}`),
+        ok(
+          "credentials",
+          `${credential.owner}: ${expiryText(credential, time)}, on ${formatUtcMinute(credential.expiresAt)}`,
+        ),
       ),
   ];
 }

@@ -70,8 +70,14 @@ export function doctorCommand(): Command {
             ),
           keptWritesFindings(client, overview),
         ]);
-        const isAlreadyReported = clusterFindings.some(({ subject, state }) => subject === splitBrain?.subject && state === "error");
-        return [...(splitBrain === undefined || isAlreadyReported ? [] : [splitBrain]), ...clusterFindings, ...keptWrites];
+        const isAlreadyReported = clusterFindings.some(
+          ({ subject, state }) => subject === splitBrain?.subject && state === "error",
+        );
+        return [
+          ...(splitBrain === undefined || isAlreadyReported ? [] : [splitBrain]),
+          ...clusterFindings,
+          ...keptWrites,
+        ];
       });
       process.stdout.write(renderFindings(findings, format === "json" ? "json" : "table"));
       process.exitCode = exitCodeOf(findings);
@@ -116,7 +122,10 @@ function leaderlessFindings({ status: ownStatus, overview, probes }: Survey): Fi
     );
   });
   if (membersWithLeader.length > 0)
-    return [partitionProblem(membersWithLeader), ...(hasLeader ? findProblems(overview) : machineProblems(overview))];
+    return [
+      partitionProblem(membersWithLeader),
+      ...(hasLeader ? findProblems(overview) : machineProblems(overview)),
+    ];
   if (overview.isWithoutBroker === true) return findProblems(overview);
   const copy = leaderlessCopyProblem(overview.members);
   const cause = noLeaderProblem(overview.members);
@@ -152,7 +161,9 @@ async function examine(
     // `quorate dev` configures its broker itself.
     overview === undefined || connection.isDevelopment || overview.serviceCounts.isDevelopment
       ? []
-      : brokerPingFindings(overview, async () => (connection.servers.length === 0 ? [] : measurePings(flags))),
+      : brokerPingFindings(overview, async () =>
+          connection.servers.length === 0 ? [] : measurePings(flags),
+        ),
   ]);
   // Only root gets the quotas with the overview. Other users may list some quotas.
   const quotas = overview?.details?.quotas ? [] : fullQuotaProblems(await readGauges(client));
@@ -161,7 +172,11 @@ async function examine(
     gateways: overview?.details?.gateways,
     // Lists the members that must have a gateway of their own name. Only `quorate member` has one, and only it has HTTP or Unix peer URLs. A member that is down has its own finding. A raft-node reports no peer URL, even if `member add` has listed one for it.
     memberNames: members
-      .filter(({ overviewEntry }) => overviewEntry === undefined || (overviewEntry.state !== undefined && overviewEntry.peerUrls.length !== 0))
+      .filter(
+        ({ overviewEntry }) =>
+          overviewEntry === undefined ||
+          (overviewEntry.state !== undefined && overviewEntry.peerUrls.length !== 0),
+      )
       .map(({ member }) => member)
       .filter(({ name, peerUrls }) => name !== "" && /^(?:http|unix)/.test(peerUrls.join()))
       .map(({ name }) => name),
@@ -199,12 +214,12 @@ async function isAuthEnabled(client: QuorateClient): Promise<boolean | undefined
 }
 
 function examineMember(member: Member, { probes, status: ownStatus, overview }: Survey): ExaminedMember {
-  const { status, failure, needsTlsFiles } =
-    probes.find(({ url }) => url === member.clientUrls.join()) ?? {};
+  const { status, failure, needsTlsFiles } = probes.find(({ url }) => url === member.clientUrls.join()) ?? {};
   // A gateway without a home member answers for the leader.
   const isOwn = status?.memberId === member.id && status.clusterId === ownStatus?.clusterId;
   const overviewEntry = overview?.members.find(({ id }) => id === hexId(member.id));
-  if (needsTlsFiles === true && overviewEntry !== undefined) return { member, status, failure: undefined, overviewEntry };
+  if (needsTlsFiles === true && overviewEntry !== undefined)
+    return { member, status, failure: undefined, overviewEntry };
   return { member, status: isOwn ? status : undefined, failure, overviewEntry };
 }
 
@@ -213,7 +228,10 @@ function examineMember(member: Member, { probes, status: ownStatus, overview }: 
  *
  * @returns `undefined` at a client address that leads to no broker, and for a development cluster, which needs no backups.
  */
-async function fetchBackupStatus(flags: OutputFlags, connection: ConnectionInfo): Promise<DiagnosisInput["backups"]> {
+async function fetchBackupStatus(
+  flags: OutputFlags,
+  connection: ConnectionInfo,
+): Promise<DiagnosisInput["backups"]> {
   if (connection.isDevelopment) return undefined;
   const isInstalled = findInstallation(flags) !== undefined;
   if (connection.servers.length === 0 && !isInstalled) return undefined;

@@ -67,7 +67,10 @@ function addressAdvice(
     remedy,
   });
   if (isFor === "members")
-    return openAdvice("act as a member", "Require mTLS between members: --peer-trusted-ca-file and https://.");
+    return openAdvice(
+      "act as a member",
+      "Require mTLS between members: --peer-trusted-ca-file and https://.",
+    );
   if (isFor === "metrics")
     return isLocalUrl(url)
       ? undefined

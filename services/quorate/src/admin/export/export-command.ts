@@ -84,7 +84,10 @@ function exportedRange(key: Uint8Array | undefined, flags: KeyFlags): KeyRange {
   return range;
 }
 
-async function exportTo(flags: ExportFlags, writeExport: (output: Output) => Promise<ExportSummary>): Promise<void> {
+async function exportTo(
+  flags: ExportFlags,
+  writeExport: (output: Output) => Promise<ExportSummary>,
+): Promise<void> {
   if (flags.output === undefined) {
     await writeExport({
       write: async (text) => {
@@ -146,7 +149,11 @@ async function exportKeys(
  *
  * @param writtenLeases Leases of earlier pages; those of this page are added.
  */
-async function encodePage(client: QuorateClient, { keyValues }: KeyPage, writtenLeases: Set<bigint>): Promise<string> {
+async function encodePage(
+  client: QuorateClient,
+  { keyValues }: KeyPage,
+  writtenLeases: Set<bigint>,
+): Promise<string> {
   const lines: string[] = [];
   const newLeases = new Set(
     keyValues.map(({ lease }) => lease).filter((lease) => lease !== 0n && !writtenLeases.has(lease)),

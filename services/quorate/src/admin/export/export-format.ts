@@ -129,7 +129,13 @@ export function encodeHeader({
   revision,
   time,
 }: Pick<ExportHeader, "cluster" | "revision" | "time">): string {
-  return toJsonLine({ format: EXPORT_FORMAT, version: EXPORT_VERSION, cluster: hexId(cluster), revision, time });
+  return toJsonLine({
+    format: EXPORT_FORMAT,
+    version: EXPORT_VERSION,
+    cluster: hexId(cluster),
+    revision,
+    time,
+  });
 }
 
 export function encodeUsers({ roles, ...otherFields }: ExportedUsers): string {

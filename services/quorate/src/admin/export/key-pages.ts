@@ -42,7 +42,9 @@ export async function* keyPages(
   for (;;) {
     // The first request isn't retried, so that the user learns at once if the cluster can't be reached.
     const page = hasStarted
-      ? await withRetries((options) => fetchPage(client, remainingRange, { ...options, revision: readRevision, limit }))
+      ? await withRetries((options) =>
+          fetchPage(client, remainingRange, { ...options, revision: readRevision, limit }),
+        )
       : await fetchPage(client, remainingRange, { revision: readRevision, limit });
     hasStarted = true;
     if (page === undefined) {

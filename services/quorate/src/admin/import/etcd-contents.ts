@@ -1,5 +1,11 @@
 import { binaryString } from "@quorate/base";
-import { type DatabaseReader, etcdAuthRows, etcdChanges, etcdLeases, readSnapshotQuotas } from "@quorate/etcd-data";
+import {
+  type DatabaseReader,
+  etcdAuthRows,
+  etcdChanges,
+  etcdLeases,
+  readSnapshotQuotas,
+} from "@quorate/etcd-data";
 import { signedId } from "@quorate/protocol";
 import { decodeEtcdAuth } from "@quorate/wire";
 import type { ExportedQuota, ExportedUsers } from "../export/export-format";

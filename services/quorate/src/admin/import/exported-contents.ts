@@ -72,7 +72,8 @@ export class ExportedContents implements ImportSource {
         continue;
       }
       const { key, lease } = line.key;
-      if (lease !== 0n && !leases.has(lease)) throw this.#corruptionError(number, "its lease is missing before it");
+      if (lease !== 0n && !leases.has(lease))
+        throw this.#corruptionError(number, "its lease is missing before it");
       if (previous !== undefined && compareBytes(previous, key) >= 0)
         throw this.#corruptionError(number, "keys are not in order, or a key appears twice");
       previous = key;
@@ -80,7 +81,8 @@ export class ExportedContents implements ImportSource {
     }
     if (header === undefined || trailer === undefined)
       throw new CommandError(`${file.path} is cut short: its last line is missing. Nothing was imported`);
-    if (options.checkHash) this.#checkTrailer(trailer, { keys, leases: leases.size, sha256: hash.digest("hex") });
+    if (options.checkHash)
+      this.#checkTrailer(trailer, { keys, leases: leases.size, sha256: hash.digest("hex") });
     this.revision = header.revision;
     this.leases = [...leases.values()];
     this.keyCount = keys;
@@ -101,7 +103,9 @@ export class ExportedContents implements ImportSource {
     try {
       header = decodeHeader(text);
     } catch (cause) {
-      throw new CommandError(`${this.file.path} is not an export: ${describeDecodeError(cause)}`, 1, { cause });
+      throw new CommandError(`${this.file.path} is not an export: ${describeDecodeError(cause)}`, 1, {
+        cause,
+      });
     }
     if (header.version > EXPORT_VERSION) {
       throw new CommandError(
@@ -134,8 +138,12 @@ export class ExportedContents implements ImportSource {
   }
 
   #corruptionError(line: number, reason: string, cause?: unknown): CommandError {
-    return new CommandError(`${this.file.path} is corrupt at line ${line}: ${reason}. Nothing was imported`, 1, {
-      cause,
-    });
+    return new CommandError(
+      `${this.file.path} is corrupt at line ${line}: ${reason}. Nothing was imported`,
+      1,
+      {
+        cause,
+      },
+    );
   }
 }

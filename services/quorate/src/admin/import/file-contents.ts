@@ -100,7 +100,8 @@ export function checkSnapshotDigest({
   }
   const digest = createHash("sha256");
   const end = size - SNAPSHOT_DIGEST_BYTES;
-  for (let offset = 0; offset < end; offset += READ_BYTES) digest.update(readAt(offset, Math.min(READ_BYTES, end - offset)));
+  for (let offset = 0; offset < end; offset += READ_BYTES)
+    digest.update(readAt(offset, Math.min(READ_BYTES, end - offset)));
   if (digest.digest("hex") !== bytesToHex(readAt(end, SNAPSHOT_DIGEST_BYTES)))
     throw new CommandError(`${path} is corrupt: its digest does not match its contents`);
 }

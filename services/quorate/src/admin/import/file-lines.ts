@@ -47,7 +47,11 @@ export function* readNumberedLines({ path, size, readAt }: InputFile): Generator
   }
   partialLine += decode(size);
   if (partialLine.trim() !== "")
-    yield { number: number + 1, text: partialLine.replace(/\r$/, ""), hasLineEnd: partialLine.endsWith("\r") };
+    yield {
+      number: number + 1,
+      text: partialLine.replace(/\r$/, ""),
+      hasLineEnd: partialLine.endsWith("\r"),
+    };
 }
 
 /** Says why a line could not be decoded. */

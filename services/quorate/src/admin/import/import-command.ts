@@ -88,7 +88,10 @@ async function importContents(
   await forEachConcurrently(leases, async (lease) => {
     if (await target.grant(lease)) renewer.add(lease);
   });
-  const forEachBatch = async (label: string, action: (keys: readonly CurrentKey[]) => Promise<void>): Promise<void> => {
+  const forEachBatch = async (
+    label: string,
+    action: (keys: readonly CurrentKey[]) => Promise<void>,
+  ): Promise<void> => {
     await forEachConcurrently(batchesOf(contents.keys()), async (keys) => {
       await action(keys);
       progress.add(label, keys.length, keyCount);
@@ -106,13 +109,17 @@ async function importContents(
   // Quotas are set last: the imported keys may exceed them, and a user's quota needs that user.
   const setQuotas = async (): Promise<void> => {
     const existingCount = await writeQuotas(client, quotas);
-    if (quotas.length > existingCount) process.stderr.write(`Quotas set: ${quotas.length - existingCount}.\n`);
-    if (existingCount > 0) process.stderr.write(`${existingCount} quotas were there already, and stay as they are.\n`);
+    if (quotas.length > existingCount)
+      process.stderr.write(`Quotas set: ${quotas.length - existingCount}.\n`);
+    if (existingCount > 0)
+      process.stderr.write(`${existingCount} quotas were there already, and stay as they are.\n`);
   };
   if (users === undefined) return await setQuotas();
   const alreadyPresent = await writeUsers(client, users, setQuotas);
   if (alreadyPresent.length > 0)
-    process.stderr.write(textLine(`These were there already, and stay as they are: ${alreadyPresent.join(", ")}.`));
+    process.stderr.write(
+      textLine(`These were there already, and stay as they are: ${alreadyPresent.join(", ")}.`),
+    );
   const withoutPassword = users.users
     .filter(({ name, passwordHash }) => !passwordHash && !alreadyPresent.includes(`user ${name}`))
     .map(({ name }) => name);

@@ -28,7 +28,9 @@ describe("writeUsers", () => {
         users: [],
         roles: [{ name, permissions }],
       });
-      expect(granted.map((range) => [decodeUtf8(range.start), range.end && decodeUtf8(range.end)])).toEqual(expected);
+      expect(granted.map((range) => [decodeUtf8(range.start), range.end && decodeUtf8(range.end)])).toEqual(
+        expected,
+      );
     },
   );
 });

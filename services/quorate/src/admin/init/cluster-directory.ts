@@ -185,7 +185,9 @@ function listFileNames(directory: string): string[] {
 }
 
 function readFiles(directory: string, onlyNames?: readonly string[]): Record<string, string> {
-  const names = listFileNames(directory).filter((name) => onlyNames?.includes(name) ?? !name.endsWith(".new"));
+  const names = listFileNames(directory).filter(
+    (name) => onlyNames?.includes(name) ?? !name.endsWith(".new"),
+  );
   return Object.fromEntries(names.map((name) => [name, readSmallFile(join(directory, name)).toString()]));
 }
 

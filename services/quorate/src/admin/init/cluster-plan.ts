@@ -56,7 +56,10 @@ export function extendPlan(earlier: ClusterPlan | undefined, request: PlanReques
   return { cluster, members, forgotten, witness, formerWitnesses, backupTarget };
 }
 
-function chooseBackupTarget({ backupTarget, localBackups }: PlanRequest, earlier: ClusterPlan | undefined): string {
+function chooseBackupTarget(
+  { backupTarget, localBackups }: PlanRequest,
+  earlier: ClusterPlan | undefined,
+): string {
   if (localBackups === true && backupTarget !== undefined)
     throw usageError("Give either --backup-target or --local-backups.");
   const target = localBackups === true ? LOCAL_BACKUPS : (backupTarget ?? earlier?.backupTarget);
@@ -96,9 +99,13 @@ function isNew({ name, hosts }: PlanRequest["members"][number], members: readonl
     throw usageError(`The first address of ${name} must be one that the other machines can connect to.`);
   const mistyped = hosts.find((host) => /^[\d.]+$/.test(host) && isIP(host) === 0);
   if (mistyped !== undefined) throw usageError(`${mistyped} of ${name} is no IP address.`);
-  const sameAddress = members.find(({ hosts: [other = ""] }) => canonicalHost(other) === canonicalHost(address));
+  const sameAddress = members.find(
+    ({ hosts: [other = ""] }) => canonicalHost(other) === canonicalHost(address),
+  );
   if (sameAddress !== undefined)
-    throw usageError(`${name} has the address of ${sameAddress.name}. Each member needs a machine of its own.`);
+    throw usageError(
+      `${name} has the address of ${sameAddress.name}. Each member needs a machine of its own.`,
+    );
   return true;
 }
 
@@ -111,7 +118,8 @@ function checkStores(witness: string | undefined, backupTarget: string | undefin
   const problem = witness === undefined ? undefined : (addressProblem(witness) ?? bucketProblem(witness));
   if (problem !== undefined) throw usageError(`--witness is invalid: ${problem}.`);
   const backupTargetProblem = backupTarget === undefined ? undefined : targetProblem(backupTarget);
-  if (backupTargetProblem !== undefined) throw usageError(`--backup-target is invalid: ${backupTargetProblem}.`);
+  if (backupTargetProblem !== undefined)
+    throw usageError(`--backup-target is invalid: ${backupTargetProblem}.`);
   // A bad address must be refused before any file is written.
   for (const address of [witness, backupTarget]) localDirectoryOf(address);
 }

@@ -64,7 +64,9 @@ export function initCommand(): Command {
     .action(async (flags: InitFlags) => {
       const earlierCredentials = new AdminFiles(join(flags.out, "admin")).s3Credentials;
       const s3Credentials =
-        flags.s3Credentials === undefined ? undefined : await readS3Credentials(flags.s3Credentials, earlierCredentials);
+        flags.s3Credentials === undefined
+          ? undefined
+          : await readS3Credentials(flags.s3Credentials, earlierCredentials);
       const warn = (line: string): void => void process.stderr.write(`Warning: ${line}\n`);
       process.stdout.write(writeCluster(flags, warn, s3Credentials));
     });
@@ -95,7 +97,9 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3C
     members.some(
       (requested) =>
         requested.name === name &&
-        earlier?.members.some((planned) => planned.name === name && planned.hosts.join() === requested.hosts.join()),
+        earlier?.members.some(
+          (planned) => planned.name === name && planned.hosts.join() === requested.hosts.join(),
+        ),
     );
   const forget = (flags.forget?.split(",") ?? []).filter((name) => !isAlreadyPlanned(name));
   const plan = extendPlan(earlier, { ...flags, members, forget });

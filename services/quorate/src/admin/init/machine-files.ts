@@ -35,7 +35,11 @@ export function machineFiles(
       writableDirectories(plan.witness, ...plan.formerWitnesses),
     ),
     "backup-agent.env": settingsText({ ...agentSettings(plan, configDir), ...s3 }, agentOverrideFiles),
-    "backup-agent.conf": systemdDropIn(`${configDir}/backup-agent.env`, agentOverrideFiles, writableDirectories(plan.backupTarget)),
+    "backup-agent.conf": systemdDropIn(
+      `${configDir}/backup-agent.env`,
+      agentOverrideFiles,
+      writableDirectories(plan.backupTarget),
+    ),
     [RESTORE_SETTINGS]: `# The members that quorate restore gives to the cluster.\nMEMBERS="${peerList(plan.members)}"\n`,
     "install.sh": installScript(member.name, configDir, writableDirectories(plan.witness, plan.backupTarget)),
   };
@@ -43,7 +47,9 @@ export function machineFiles(
 
 function writableDirectories(...addresses: (string | undefined)[]): string[] {
   // The directory for local backups is left out, because the agent's unit creates it itself.
-  return addresses.flatMap((address) => localDirectoryOf(address) ?? []).filter((path) => path !== LOCAL_BACKUPS);
+  return addresses
+    .flatMap((address) => localDirectoryOf(address) ?? [])
+    .filter((path) => path !== LOCAL_BACKUPS);
 }
 
 function peerUrlOf({ hosts }: PlannedMember): string {
@@ -107,7 +113,11 @@ function settingsText(settings: Settings, overrideFiles: readonly string[]): str
   return `# quorate init rewrites this file. Put your own settings into ${overrideFiles.join(" or ")}, where they override these.\n${lines.join("")}`;
 }
 
-function systemdDropIn(settings: string, overrideFiles: readonly string[], writable: readonly string[]): string {
+function systemdDropIn(
+  settings: string,
+  overrideFiles: readonly string[],
+  writable: readonly string[],
+): string {
   return [
     "[Service]",
     "# The empty value clears the unit's list. Later files override earlier ones.",

@@ -7,7 +7,9 @@ const NO_QUOTAS_CODES: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITIO
 export async function readGauges(client: QuorateClient): Promise<QuotaGauge[]> {
   try {
     const quotas = await client.quotas.list();
-    return sortByUtilization(quotas.flatMap((quota) => toQuotaGauges(quotaOwnerOf(quota), quota.limits, quota.use)));
+    return sortByUtilization(
+      quotas.flatMap((quota) => toQuotaGauges(quotaOwnerOf(quota), quota.limits, quota.use)),
+    );
   } catch (error) {
     if (error instanceof QuorateError && NO_QUOTAS_CODES.includes(error.code)) return [];
     throw error;

@@ -53,7 +53,8 @@ export function usageCommand(): Command {
         entriesMax: wholeNumber("--limit", flags.limit, { min: 1, max: LIMIT_MAX }),
         order: flags.sortBy,
       };
-      const callOptions = (flags.timeout ?? flags.commandTimeout) === undefined ? { timeoutMs: USAGE_TIMEOUT_MS } : {};
+      const callOptions =
+        (flags.timeout ?? flags.commandTimeout) === undefined ? { timeoutMs: USAGE_TIMEOUT_MS } : {};
       await withClient(flags, async (client) => {
         // These calls have the short timeout, so a cluster without a majority is reported soon.
         const [{ usedBytes = 0 }] = await Promise.all([client.status(), client.members()]);

@@ -206,7 +206,9 @@ export function statusCommand(): Command {
           const { servers } = connection;
           return {
             status:
-              servers.length === 0 ? memberStatus : { ...memberStatus, brokers: await allBrokerAddresses(servers, connection.tls) },
+              servers.length === 0
+                ? memberStatus
+                : { ...memberStatus, brokers: await allBrokerAddresses(servers, connection.tls) },
             ...(await statusRemarks(client, memberStatus, connection)),
           };
         },

@@ -163,7 +163,9 @@ export function quorumWarning(name: string, members: readonly Member[]): string[
 export function initialCluster(name: string, { member, members }: MemberAddition): string {
   return members
     .flatMap((listed) =>
-      listed.peerUrls.map((url) => `${listed.id === member.id ? name : listed.name || hexId(listed.id)}=${url}`),
+      listed.peerUrls.map(
+        (url) => `${listed.id === member.id ? name : listed.name || hexId(listed.id)}=${url}`,
+      ),
     )
     .join();
 }

@@ -107,7 +107,10 @@ export async function openOwnBackup(
     if (matchesSample && isInPast(past, opened)) return;
     const { id } = opened.history;
     const warning = `These backups are of the history ${id}, which is not known to be this cluster's past`;
-    if ((choice.history ?? choice.backup) === undefined && !(matchesSample && hasUnknownSource && unchangedSample.length > 0))
+    if (
+      (choice.history ?? choice.backup) === undefined &&
+      !(matchesSample && hasUnknownSource && unchangedSample.length > 0)
+    )
       throw new CommandError(
         `${warning}. Nothing was changed. To read them all the same, give --history ${id}.`,
       );
@@ -123,17 +126,26 @@ async function openOwnRestorePoint(
   findOwnPast: (histories: OpenRestorePoint["histories"]) => readonly OwnPast[],
   hasUnknownSource: boolean,
 ): Promise<OpenRestorePoint> {
-  const open = (pointChoice: BackupChoice) => openRestorePoint(pointChoice, (all) => findOwnPast(all)[0]?.history);
+  const open = (pointChoice: BackupChoice) =>
+    openRestorePoint(pointChoice, (all) => findOwnPast(all)[0]?.history);
   const opened = await open(choice).catch((error: unknown) => {
     const refusal = error instanceof CommandError ? error.cause : error;
     // The cluster's own history may begin after the requested point, so the other histories are tried. That isn't done for the newest state: if that is in doubt, no other history can replace it.
-    if (!(refusal instanceof NoSuchBackupError) || !hasUnknownSource || parseRestoreTarget(choice) === "newest")
+    if (
+      !(refusal instanceof NoSuchBackupError) ||
+      !hasUnknownSource ||
+      parseRestoreTarget(choice) === "newest"
+    )
       throw error;
     return openRestorePoint(choice).catch(() => Promise.reject(error));
   });
   // For a cluster without backups of its own, the newest state is the one that it was restored from.
   const { revision = Infinity } = findOwnPast(opened.histories)[0] ?? {};
-  if (parseRestoreTarget(choice) !== "newest" || choice.history !== undefined || opened.point.revision <= revision)
+  if (
+    parseRestoreTarget(choice) !== "newest" ||
+    choice.history !== undefined ||
+    opened.point.revision <= revision
+  )
     return opened;
   await opened[Symbol.asyncDispose]();
   return await open({ ...choice, toRevision: `${revision}` });

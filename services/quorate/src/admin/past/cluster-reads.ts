@@ -52,7 +52,10 @@ export function versionAt(
 }
 
 /** Awaits a read, and returns `undefined` if it fails with this error code. */
-export async function ignoreErrorCode<T>(code: QuorateError["code"], read: Promise<T>): Promise<T | undefined> {
+export async function ignoreErrorCode<T>(
+  code: QuorateError["code"],
+  read: Promise<T>,
+): Promise<T | undefined> {
   try {
     return await read;
   } catch (error) {

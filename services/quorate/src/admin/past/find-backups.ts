@@ -31,7 +31,11 @@ export async function findBackupsToRead(
   return {
     from,
     ...(flags.asOf && { asOf: flags.asOf }),
-    remembered: await findRememberedBackups({ target: from, s3Files: defaults?.s3Files }, flags.dataDir, agentBackups),
+    remembered: await findRememberedBackups(
+      { target: from, s3Files: defaults?.s3Files },
+      flags.dataDir,
+      agentBackups,
+    ),
     s3Files: defaults?.s3Files,
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),

@@ -22,7 +22,10 @@ export function findOwnPastHistories(
 ): OwnPast[] {
   const ownHistory = historyOfCluster(histories, { clusterId, mark: lineage?.mark });
   const past: OwnPast[] = [];
-  let next = ownHistory === undefined ? findSourceHistory(histories, lineage?.source) : { history: ownHistory, revision: Infinity };
+  let next =
+    ownHistory === undefined
+      ? findSourceHistory(histories, lineage?.source)
+      : { history: ownHistory, revision: Infinity };
   while (next !== undefined) {
     past.push(next);
     const { source } = next.history;

@@ -31,10 +31,11 @@ async function sourceOf(
     },
   } as unknown as QuorateClient;
   const request = { moment, selection: { range: exactly("k") }, hasBackups, needsBackups: false };
-  const { source, pages, warnings: notes } = await pastKeys(
-    { ...request, findBackups: async () => ({ from: "" }) },
-    client,
-  );
+  const {
+    source,
+    pages,
+    warnings: notes,
+  } = await pastKeys({ ...request, findBackups: async () => ({ from: "" }) }, client);
   if (source === "history")
     for await (const { revision } of pages) return `${revision}${notes.length > 0 ? ", roughly" : ""}`;
   return source;

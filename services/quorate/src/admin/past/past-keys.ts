@@ -127,10 +127,17 @@ export async function findRevisionInHistory(
     if (moment.revision <= newest) return moment;
     throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${newest}.`);
   }
-  const { before, after, isBeforeTimed: isTimed } = await bisect(newest, ({ latest }) => latest > moment.time, client);
+  const {
+    before,
+    after,
+    isBeforeTimed: isTimed,
+  } = await bisect(newest, ({ latest }) => latest > moment.time, client);
   if (!isTimed) return undefined;
-  const until = after > newest ? moment.time : ((await fetchRevisionTime(after, client))?.earliest ?? moment.time);
-  return moment.time - until > BACKUP_TIME_PRECISION_MS ? { revision: before, knownUntil: until } : { revision: before };
+  const until =
+    after > newest ? moment.time : ((await fetchRevisionTime(after, client))?.earliest ?? moment.time);
+  return moment.time - until > BACKUP_TIME_PRECISION_MS
+    ? { revision: before, knownUntil: until }
+    : { revision: before };
 }
 
 /** Returns the last revision that may have been written by a time; `undefined` if the cluster knows no times. */
@@ -141,11 +148,12 @@ export async function latestRevisionAt(
 ): Promise<number | undefined> {
   const { revision: newest } = await currentHeader(selection, client);
   for (let attempt = 1; ; attempt += 1) {
-    const { before, after, isBeforeTimed: isTimed, isAfterTimed: isSure } = await bisect(
-      newest,
-      ({ earliest }) => earliest > time,
-      client,
-    );
+    const {
+      before,
+      after,
+      isBeforeTimed: isTimed,
+      isAfterTimed: isSure,
+    } = await bisect(newest, ({ earliest }) => earliest > time, client);
     if (isSure) return before;
     if (!isTimed) return undefined;
     if (after > newest || attempt === TIMESTAMP_RETRY.attempts) return newest;
@@ -174,7 +182,8 @@ async function bisect(
     const middle = Math.floor((boundary.before + boundary.after) / 2);
     const period = await fetchRevisionTime(middle, client);
     const hasTime = period !== undefined;
-    if (hasTime ? isLater(period) : boundary.isBeforeTimed) boundary = { ...boundary, after: middle, isAfterTimed: hasTime };
+    if (hasTime ? isLater(period) : boundary.isBeforeTimed)
+      boundary = { ...boundary, after: middle, isAfterTimed: hasTime };
     else boundary = { ...boundary, before: middle, isBeforeTimed: hasTime };
   }
   return boundary;
@@ -204,7 +213,9 @@ async function* historyPages(
     const reads = page.keyValues
       .filter(({ key }) => has?.(key) ?? true)
       .map(async (listed) =>
-        keysOnly ? (await withRetries((options) => client.get(listed.key, { ...options, revision })))! : listed,
+        keysOnly
+          ? (await withRetries((options) => client.get(listed.key, { ...options, revision })))!
+          : listed,
       );
     yield { revision, keyValues: await Promise.all(reads) };
   }

@@ -1,5 +1,12 @@
 import { existsSync, statSync } from "node:fs";
-import { compareBytes, copyBytes, equalBytes, FILE_HEAD_BYTES, detectFileKind, messageOf } from "@quorate/base";
+import {
+  compareBytes,
+  copyBytes,
+  equalBytes,
+  FILE_HEAD_BYTES,
+  detectFileKind,
+  messageOf,
+} from "@quorate/base";
 import { KeyValue } from "@quorate/client";
 import {
   DatabaseReader,

@@ -13,7 +13,10 @@ describe("the flags of quorate quota", () => {
       historyBytes: 1_500_000_000,
       writeRate: 1024,
     });
-    expect(parseLimits(USER, { requestRate: "50/s", watchers: "3" })).toEqual({ requestRate: 50, watchers: 3 });
+    expect(parseLimits(USER, { requestRate: "50/s", watchers: "3" })).toEqual({
+      requestRate: 50,
+      watchers: 3,
+    });
   });
 
   it.each([

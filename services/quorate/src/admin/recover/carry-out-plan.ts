@@ -13,7 +13,12 @@ import {
   type NewClusterPlan,
 } from "@quorate/lifecycle";
 import { recoveryConfirmedAt } from "@quorate/lineage";
-import { stageRecovery, stageRecoveryFrom, writeRestoreIntent, type RestoreRecoveryIntent } from "@quorate/member";
+import {
+  stageRecovery,
+  stageRecoveryFrom,
+  writeRestoreIntent,
+  type RestoreRecoveryIntent,
+} from "@quorate/member";
 import {
   dataDirectoryHandle,
   randomClusterId,
@@ -59,7 +64,10 @@ export async function makeNewCluster(
   printLines(...(await deleteWitnessObjects(plan.survey, plan.clone !== undefined)));
   await finishRecovery(dataDir, expected, wasRunning);
   const quarantinePath = restoreIntent && join(dataDir.directory, restoreIntent.aside);
-  const formerDataHint = quarantinePath !== undefined && existsSync(quarantinePath) ? ` Its former data are in ${quarantinePath}.` : "";
+  const formerDataHint =
+    quarantinePath !== undefined && existsSync(quarantinePath)
+      ? ` Its former data are in ${quarantinePath}.`
+      : "";
   printLines(
     `Recovered: ${plan.member.name} is the cluster now, at revision ${plan.revision}.${formerDataHint}`,
     NEXT_STEPS,
@@ -104,8 +112,11 @@ async function storeRestoreIntent(
   if (backup !== undefined) {
     using rows = new RowProgress(backup.point);
     const source = { ...chosen.lineage, fork: { ...chosen.last, revision: chosen.revision } };
-    await stageRecovery(path, intent, { ...backup.state, progress: rows.progress }, source).catch(failRecovery);
+    await stageRecovery(path, intent, { ...backup.state, progress: rows.progress }, source).catch(
+      failRecovery,
+    );
   } else if (chosen.quarantined === undefined) writeRestoreIntent(path, intent);
-  else await stageRecoveryFrom(chosen.quarantined.directory, path, intent, chosen.lineage).catch(failRecovery);
+  else
+    await stageRecoveryFrom(chosen.quarantined.directory, path, intent, chosen.lineage).catch(failRecovery);
   return { clusterId: parseHexId(intent.clusterId), intentTime: 0 };
 }

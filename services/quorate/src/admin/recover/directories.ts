@@ -29,7 +29,9 @@ export function readDirectory(path: string): RecoveryDirectory {
 /** Returns the data directories to examine: those of `--data-dir`, else that of `ETCD_DATA_DIR`, else the default ones that exist. */
 export function resolveDataDirectories(dataDirFlags: readonly string[] | undefined): string[] {
   const variable = process.env["ETCD_DATA_DIR"];
-  const directories = dataDirFlags ?? (variable ? [variable] : defaultDirectories().filter((directory) => existsSync(directory)));
+  const directories =
+    dataDirFlags ??
+    (variable ? [variable] : defaultDirectories().filter((directory) => existsSync(directory)));
   for (const directory of directories) expectReadable(directory);
   if (directories.length > 0) return [...new Set(directories.map((directory) => resolve(directory)))];
   throw usageError(

@@ -52,7 +52,9 @@ export async function findBackups(
     // The store may have a copy of the known backups, or other backups that are not encrypted. So the known key is tried first, and then no key.
     const hasKey = flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
     const reading = hasKey
-      ? read(keyFile).catch((error: unknown) => (needsChoice(error) ? Promise.reject(error as Error) : read()))
+      ? read(keyFile).catch((error: unknown) =>
+          needsChoice(error) ? Promise.reject(error as Error) : read(),
+        )
       : read();
     return await reading.catch((error: unknown) => {
       if (needsChoice(error)) throw error;
@@ -121,7 +123,9 @@ async function findBackupsInTarget(
     const need =
       `${why}. Give complete backups with --from, or their key with --encryption-key-file. ` +
       `To take revision ${fallback.point.revision} of these, run \`${withPointFlags(fallback)}\`.`;
-    gaps.push({ gap: { name: `newer-${BACKUP}`, why, howToRead: need, highestRevision: doubt?.highestRevision } });
+    gaps.push({
+      gap: { name: `newer-${BACKUP}`, why, howToRead: need, highestRevision: doubt?.highestRevision },
+    });
     return openBackup(BACKUP, { ...choice, backup: fallback.point.id }, stack);
   });
   const ownHistory = localCluster && historyOfCluster(newest.point.histories, localCluster);
@@ -129,14 +133,18 @@ async function findBackupsInTarget(
   const ownBackup = [...chainLinksById(ownHistory?.ownBackups ?? []).values()].at(-1)?.backup;
   if (ownBackup === undefined) return [newest, ...gaps];
   const name = `older-${BACKUP}`;
-  const older = await openBackup(name, { ...choice, backup: ownBackup.id }, stack).catch((error: unknown) => ({
-    gap: { name, why: messageOf(error) },
-  }));
+  const older = await openBackup(name, { ...choice, backup: ownBackup.id }, stack).catch(
+    (error: unknown) => ({
+      gap: { name, why: messageOf(error) },
+    }),
+  );
   return [newest, older, ...gaps];
 }
 
 /** Reads the identity of the cluster whose data are in a directory. The record of a separate raft-node may lack the cluster's name. */
-function readClusterIdentity(directory: string): (ClusterIdentity & { readonly name: string | undefined }) | undefined {
+function readClusterIdentity(
+  directory: string,
+): (ClusterIdentity & { readonly name: string | undefined }) | undefined {
   const dataDir = dataDirectoryHandle(directory);
   const { identity, lineage } = dataDir.read();
   const clusterId = identity?.clusterId ?? readAnchor(dataDir.nodeDir)?.clusterId;
@@ -151,7 +159,9 @@ function chooseHistory(
   const newest = histories.at(-1);
   const ownHistory = cluster && historyOfCluster(histories, cluster);
   if (cluster === undefined || newest?.concurrentHistories.length === 0) return cluster && newest;
-  return ownHistory?.isReplaced === true ? histories.findLast(({ predecessors }) => predecessors.has(ownHistory)) : ownHistory;
+  return ownHistory?.isReplaced === true
+    ? histories.findLast(({ predecessors }) => predecessors.has(ownHistory))
+    : ownHistory;
 }
 
 async function openBackup(

@@ -2,7 +2,12 @@ import { messageOf, parseHexId, pause } from "@quorate/base";
 import { lineageOf, OBSTACLE_TEXTS } from "@quorate/lifecycle";
 import { recoveryConfirmedAt } from "@quorate/lineage";
 import { applyRestoreIntent, readRestoreIntent, removeRestoreIntent } from "@quorate/member";
-import { readAnchor, readInPlaceIntent, removeInPlaceIntent, type DataDirectoryHandle } from "@quorate/member-directory";
+import {
+  readAnchor,
+  readInPlaceIntent,
+  removeInPlaceIntent,
+  type DataDirectoryHandle,
+} from "@quorate/member-directory";
 import { recoverInPlace } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
 import { logLockHolder } from "./survey";
@@ -48,13 +53,20 @@ export async function finishRecovery(
     );
   }
   const { clusterId, intentTime } = expected;
-  if (readAnchor(nodeDir)?.clusterId !== clusterId || recoveryConfirmedAt(lineageOf(dataDir.read(), clusterId)) < intentTime)
+  if (
+    readAnchor(nodeDir)?.clusterId !== clusterId ||
+    recoveryConfirmedAt(lineageOf(dataDir.read(), clusterId)) < intentTime
+  )
     throw new CommandError(
       `The member in ${directory} could not be recovered, and its data are as they were. ${obstacle}.`,
     );
   // Wait until the recovered member runs again. The operator starts the former members next, and they join the new cluster only if it is running by then.
   const willRestart = wasRunning && downMs < RESTART_TIMEOUT_MS;
-  for (let ms = 0; willRestart && logLockHolder(directory) === undefined && ms < STOP_TIMEOUT_MS; ms += POLL_MS)
+  for (
+    let ms = 0;
+    willRestart && logLockHolder(directory) === undefined && ms < STOP_TIMEOUT_MS;
+    ms += POLL_MS
+  )
     await pause(POLL_MS);
 }
 

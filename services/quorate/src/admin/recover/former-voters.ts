@@ -6,7 +6,8 @@ import { CommandError } from "../../terminal/command-error";
 export function recordFormerVoters(dataDir: DataDirectoryHandle, clusterId: bigint, voters: number): void {
   // An earlier recovery may not have got its voters back yet. If this recovery fails, that cluster must still report them as missing.
   const earlier = expectedVoterCount(dataDir);
-  const clusterIds = earlier === undefined ? [clusterId] : [clusterId, readAnchor(dataDir.nodeDir)!.clusterId];
+  const clusterIds =
+    earlier === undefined ? [clusterId] : [clusterId, readAnchor(dataDir.nodeDir)!.clusterId];
   writeExpectedVoters(dataDir.directory, clusterIds, Math.max(voters, earlier ?? 0));
 }
 
@@ -15,7 +16,11 @@ export function recordFormerVoters(dataDir: DataDirectoryHandle, clusterId: bigi
  *
  * @returns The text to print.
  */
-export function setExpectedVoters(dataDirs: readonly DataDirectoryHandle[], voters: number, isDryRun: boolean): string {
+export function setExpectedVoters(
+  dataDirs: readonly DataDirectoryHandle[],
+  voters: number,
+  isDryRun: boolean,
+): string {
   const dataDir = dataDirs.find((candidate) => expectedVoterCount(candidate) !== undefined);
   if (dataDir === undefined)
     throw new CommandError(

@@ -1,7 +1,13 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { applyRestoreIntent, readRestoreIntent, stageRecovery, writeRestoreIntent, type RestoreRecoveryIntent } from "@quorate/member";
+import {
+  applyRestoreIntent,
+  readRestoreIntent,
+  stageRecovery,
+  writeRestoreIntent,
+  type RestoreRecoveryIntent,
+} from "@quorate/member";
 import { readMember } from "@quorate/member-directory";
 import { openMemberCopy } from "@quorate/raft-node";
 import { openRestorePoint } from "../restore/restore-point";

@@ -27,7 +27,10 @@ export async function knownTargets(
   });
   const member = readableMember();
   const backups = member && directories.includes(member.dataDir) ? member.backups : undefined;
-  const installed = backups && { ...backups, target: await resolveStoreAddress(backups.target, backups.s3Files) };
+  const installed = backups && {
+    ...backups,
+    target: await resolveStoreAddress(backups.target, backups.s3Files),
+  };
   // The agent is queried too, because a member that has only just connected to it has recorded nothing yet.
   const agentsTarget = await agentTarget(directories, installed);
   // A directory that no agent has made yet has no backups.

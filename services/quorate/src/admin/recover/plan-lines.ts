@@ -67,7 +67,11 @@ function otherSideLossText({ clusterId }: Ancestor, revisions: string): string {
 }
 
 /** Names the revisions that only the other side has: those after the fork if it is the older cluster, and else all since its recovery. */
-function revisionsOfOtherSide(otherSide: Ancestor, ownLineage: Lineage, copies: readonly SurveyedCopy[] = []): string {
+function revisionsOfOtherSide(
+  otherSide: Ancestor,
+  ownLineage: Lineage,
+  copies: readonly SurveyedCopy[] = [],
+): string {
   const isOtherSide = ({ clusterId }: Pick<Ancestor, "clusterId">): boolean =>
     clusterId === otherSide.clusterId;
   const otherSideCopies = copies.filter(({ lineage }) => isOtherSide(lineage));

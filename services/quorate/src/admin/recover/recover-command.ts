@@ -106,7 +106,11 @@ async function recover(flags: RecoverFlags): Promise<void> {
   await becomeOwnerOfAll(directories, flags);
   if (flags.voters !== undefined)
     return printLines(
-      setExpectedVoters(directories.map(dataDirectoryHandle), countOf("--voters", flags.voters), flags.dryRun === true),
+      setExpectedVoters(
+        directories.map(dataDirectoryHandle),
+        countOf("--voters", flags.voters),
+        flags.dryRun === true,
+      ),
     );
   await using stack = new AsyncDisposableStack();
   await new RecoveryRunner(directories, flags, stack).run();
@@ -172,7 +176,9 @@ class RecoveryRunner {
         this.#hasWitnessFiles = true;
         return { witness: await readWitness(question.survey) };
       case "laterWitness":
-        printLines(`Watching the witness for ${WITNESS_WATCH_MS / 1000} s, to make sure that the other voters don't run.`);
+        printLines(
+          `Watching the witness for ${WITNESS_WATCH_MS / 1000} s, to make sure that the other voters don't run.`,
+        );
         return { laterWitness: await awaitNextNote(question.before, question.survey) };
     }
   }

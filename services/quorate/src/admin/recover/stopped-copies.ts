@@ -10,7 +10,12 @@ import {
   replacedNodeDirectories,
   listQuarantined,
 } from "@quorate/member-directory";
-import { surveyFromCopy, openMemberCopy, readLastWriteTime, type StoppedMemberSurvey } from "@quorate/raft-node";
+import {
+  surveyFromCopy,
+  openMemberCopy,
+  readLastWriteTime,
+  type StoppedMemberSurvey,
+} from "@quorate/raft-node";
 
 /**
  * Reads the data of a stopped member, without changing them.
@@ -23,7 +28,11 @@ export async function readStoppedCopy(
   record: MemberRecord,
 ): Promise<StoppedMemberSurvey> {
   await using copy = await openMemberCopy(nodeDir, join(directory, "recovery.look"));
-  return surveyFromCopy(copy, record, { where: nodeDir, directory, writtenAt: readLastWriteTime(nodeDir, copy) });
+  return surveyFromCopy(copy, record, {
+    where: nodeDir,
+    directory,
+    writtenAt: readLastWriteTime(nodeDir, copy),
+  });
 }
 
 /** Reads the quarantined data in a data directory. They are all that is left if the data that replace them are lost too early. */
@@ -45,7 +54,10 @@ export async function readQuarantined(dir: string): Promise<SurveyResponse[]> {
       );
       const name = `${copy.name}/${relativePath}`;
       const quarantined = { directory, name: copy.name, cluster, memberId };
-      results.push({ ...details, copy: { ...copy, name, where: `quarantined in ${directory}`, quarantined } });
+      results.push({
+        ...details,
+        copy: { ...copy, name, where: `quarantined in ${directory}`, quarantined },
+      });
     } catch (error) {
       results.push({
         gap: { name: `${basename(dir)}/${relativePath}`, why: `it can't be used: ${messageOf(error)}` },

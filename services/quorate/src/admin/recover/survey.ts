@@ -59,7 +59,8 @@ export async function survey(
   for (const directory of directories) pushAll(quarantined, await readQuarantined(directory));
   const localCopy = inUse.find(({ members }) => members?.length)?.copy;
   // With shared brokers, no member listens at a peer URL. Those brokers have been queried already.
-  const usesSharedBrokers = localCopy?.directory !== undefined && memberLogin(localCopy.directory) === undefined;
+  const usesSharedBrokers =
+    localCopy?.directory !== undefined && memberLogin(localCopy.directory) === undefined;
   const queryMember = async (member: KnownMember): Promise<SurveyResponse> =>
     usesSharedBrokers
       ? { gap: { name: member.name, memberId: member.id, why: "it doesn't answer at the brokers" } }
@@ -73,7 +74,13 @@ export async function survey(
 export function surveyLines({ copies, gaps }: Survey): string[] {
   const width = maxOf([0, ...[...copies, ...gaps].map(({ name }) => name.length)]);
   const line = (name: string, text: string): string => `  ${name.padEnd(width)}  ${text}`;
-  const positionText = ({ revision, last: { term, index }, backupCreatedAt: madeAt, writtenAt, mayHaveLongerLog: mayHaveMore }: SurveyedCopy): string =>
+  const positionText = ({
+    revision,
+    last: { term, index },
+    backupCreatedAt: madeAt,
+    writtenAt,
+    mayHaveLongerLog: mayHaveMore,
+  }: SurveyedCopy): string =>
     `revision ${revision}, log entry ${index}${mayHaveMore === true ? " or later, up to" : " of"} term ${term}` +
     (madeAt === undefined ? "" : `, made at ${timeText(madeAt)}`) +
     (writtenAt === undefined ? "" : `, ${ageText(writtenAt, Date.now())}`);
@@ -113,7 +120,12 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
     if (ownStatus === undefined)
       return [
         {
-          gap: { name, memberId, why: `process ${lockHolderPid} uses ${directory}, and doesn't answer`, mayRun: true },
+          gap: {
+            name,
+            memberId,
+            why: `process ${lockHolderPid} uses ${directory}, and doesn't answer`,
+            mayRun: true,
+          },
         },
       ];
     const { copy, ...response } = surveyFromStatus(ownStatus, record, directory);
@@ -126,9 +138,17 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
     const { copy, ...details } = await readStoppedCopy(nodeDir, directory, record);
     const stoppedCopy = {
       ...details,
-      copy: { ...copy, name: record.identity?.name ?? copy.name, memberId, where: `stopped, in ${directory}` },
+      copy: {
+        ...copy,
+        name: record.identity?.name ?? copy.name,
+        memberId,
+        where: `stopped, in ${directory}`,
+      },
     };
-    return [stoppedCopy, ...(memberLogin(directory) === undefined ? await querySharedBrokers(stoppedCopy, record, flags) : [])];
+    return [
+      stoppedCopy,
+      ...(memberLogin(directory) === undefined ? await querySharedBrokers(stoppedCopy, record, flags) : []),
+    ];
   } catch (error) {
     const need = `The data in ${directory} may have more. Run the command as root, with the member's build and with room on that disk.`;
     return [
@@ -175,7 +195,10 @@ async function querySharedBrokers(
   }
 }
 
-async function requestNodeStatuses(login: ConnectionFlags, members: readonly bigint[]): Promise<NodeStatus[]> {
+async function requestNodeStatuses(
+  login: ConnectionFlags,
+  members: readonly bigint[],
+): Promise<NodeStatus[]> {
   await using broker = await BrokerConnection.open(login);
   const requestStatus = (member: bigint): Promise<Uint8Array | undefined> =>
     requestOnce(broker.transport, broker.subjects.node(member, "status"), EMPTY_BYTES, REQUEST_TIMEOUT_MS);

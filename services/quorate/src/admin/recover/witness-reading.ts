@@ -1,7 +1,13 @@
 import { messageOf, pause, systemClock, type Clock } from "@quorate/base";
 import { isFullyRead, findNewNote, type Survey, type WitnessReading } from "@quorate/lifecycle";
 import { hasVote } from "@quorate/quorum";
-import { NOTE_INTERVAL_MS, openWitnessStore, readNotes, WitnessStores, type WitnessStore } from "@quorate/witness";
+import {
+  NOTE_INTERVAL_MS,
+  openWitnessStore,
+  readNotes,
+  WitnessStores,
+  type WitnessStore,
+} from "@quorate/witness";
 
 export interface WitnessDependencies {
   readonly clock: Clock;
@@ -19,7 +25,10 @@ export async function readWitness(survey: Survey, dependencies = REAL_DEPENDENCI
   return isFullyRead(first) ? first : await readOnce(survey, dependencies);
 }
 
-async function readOnce({ witnessObjects = [], members }: Survey, dependencies: WitnessDependencies): Promise<WitnessReading> {
+async function readOnce(
+  { witnessObjects = [], members }: Survey,
+  dependencies: WitnessDependencies,
+): Promise<WitnessReading> {
   using stores = new WitnessStores(dependencies);
   const voters = members.filter(hasVote).map(({ id }) => id);
   const readings = await Promise.all(

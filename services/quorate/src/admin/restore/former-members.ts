@@ -24,7 +24,9 @@ interface MembershipRow {
 export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const row = await readBackupMembership(chunks);
   const voters = row?.members.filter(({ id }) => hasVote({ role: roleIn(row, id) })) ?? [];
-  const haveAllPeerUrls = voters.every(({ name, peerUrls }) => name !== "" && /^https?:/.test(peerUrls[0] ?? ""));
+  const haveAllPeerUrls = voters.every(
+    ({ name, peerUrls }) => name !== "" && /^https?:/.test(peerUrls[0] ?? ""),
+  );
   if (voters.length > 0 && haveAllPeerUrls)
     return voters.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join();
   throw new CommandError(
@@ -32,7 +34,9 @@ export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<
   );
 }
 
-export async function readBackupMembership(chunks: AsyncIterable<Uint8Array>): Promise<MembershipRow | undefined> {
+export async function readBackupMembership(
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<MembershipRow | undefined> {
   const row = await metaRow(chunks, "membership");
   return row && (JSON.parse(decodeUtf8(row)) as MembershipRow);
 }

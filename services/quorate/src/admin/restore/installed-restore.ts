@@ -22,7 +22,10 @@ import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
  *
  * @throws {CommandError} The settings lack something too.
  */
-export function withInstalledDefaults(flags: GivenRestoreFlags, installed: InstalledMember): GivenRestoreFlags {
+export function withInstalledDefaults(
+  flags: GivenRestoreFlags,
+  installed: InstalledMember,
+): GivenRestoreFlags {
   const { configDir: home, cluster, name, dataDir, members, backups } = installed;
   if (backups === undefined) throw usageError(`The settings in ${home} name no backup target. Give --from.`);
   const needsMembers = flags.sameMembers !== true && flags.initialCluster === undefined;

@@ -45,7 +45,10 @@ type ChooseId = (cluster: string, derivedId: bigint) => bigint;
  *
  * @throws {CommandError} A flag is missing or invalid.
  */
-export function chooseLayout(flags: RestoreFlags, chooseId: ChooseId = (_, derivedId) => derivedId): RestoreLayout {
+export function chooseLayout(
+  flags: RestoreFlags,
+  chooseId: ChooseId = (_, derivedId) => derivedId,
+): RestoreLayout {
   switch (flags.layout) {
     case "member":
       return memberLayout(flags, chooseId);
@@ -77,7 +80,9 @@ function memberLayout(flags: RestoreFlags, chooseId: ChooseId): RestoreLayout {
   const members = withInitialMemberIds(initialMembers, token);
   const memberId = initialMemberId(ownMember.peerUrls, token);
   const clusterId = chooseId(token, bootstrapClusterId(members.map(({ id }) => id)));
-  const peers = initialMembers.filter((initialMember) => initialMember !== ownMember).flatMap(({ peerUrls }) => peerUrls);
+  const peers = initialMembers
+    .filter((initialMember) => initialMember !== ownMember)
+    .flatMap(({ peerUrls }) => peerUrls);
   return {
     cluster: token,
     clusterId,
@@ -119,7 +124,10 @@ function memberStartCommand(name: string, dataDir: string, advertised: readonly 
 }
 
 /** Returns the peer URLs of this member, which `--initial-cluster` names, too. */
-function advertisedPeerUrls(name: string, { initialAdvertisePeerUrls, initialCluster }: RestoreFlags): string[] {
+function advertisedPeerUrls(
+  name: string,
+  { initialAdvertisePeerUrls, initialCluster }: RestoreFlags,
+): string[] {
   if (initialAdvertisePeerUrls !== undefined) return initialAdvertisePeerUrls.split(",").sort();
   const ownMember = parseInitialCluster(initialCluster ?? `${name}=${PEER_URL_DEFAULT}`).find(
     (initialMember) => initialMember.name === name,
@@ -177,8 +185,14 @@ function devLayout(flags: RestoreFlags): RestoreLayout {
 }
 
 /** Returns the members' directories with their full paths. */
-export function resolveMemberDirectories(layout: RestoreLayout, directory: string): RestoreLayout["memberDirectories"] {
-  return layout.memberDirectories.map((member) => ({ ...member, directory: join(directory, member.directory) }));
+export function resolveMemberDirectories(
+  layout: RestoreLayout,
+  directory: string,
+): RestoreLayout["memberDirectories"] {
+  return layout.memberDirectories.map((member) => ({
+    ...member,
+    directory: join(directory, member.directory),
+  }));
 }
 
 function requireDistinct(members: readonly RestoredMember[]): readonly RestoredMember[] {

@@ -17,9 +17,13 @@ describe("missing flags of restore", () => {
 
   it("are derived where that is possible", () => {
     const from = "/backups";
-    expect(completeRestoreFlags({ from, layout: "member", name: "m1" })).toMatchObject({ dataDir: "m1.quorate" });
+    expect(completeRestoreFlags({ from, layout: "member", name: "m1" })).toMatchObject({
+      dataDir: "m1.quorate",
+    });
     expect(completeRestoreFlags({ from, layout: "dev" })).toMatchObject({ dataDir: ".quorate/dev" });
-    expect(completeRestoreFlags({ from, layout: "dev", dataDir: "/data" })).toMatchObject({ dataDir: "/data" });
+    expect(completeRestoreFlags({ from, layout: "dev", dataDir: "/data" })).toMatchObject({
+      dataDir: "/data",
+    });
   });
 
   it("are taken from the former members with --same-members", () => {

@@ -2,7 +2,13 @@ import { nextSteps } from "./next-steps";
 
 const members = ["m1", "m2", "m3"].map((name, at) => ({ name, id: BigInt(at + 1), peerUrls: [] }));
 const places = [{ memberId: 2n, directory: "member" }];
-const layout = { cluster: "prod", clusterId: 0xc1n, members, memberDirectories: places, startCommand: "quorate member" };
+const layout = {
+  cluster: "prod",
+  clusterId: 0xc1n,
+  members,
+  memberDirectories: places,
+  startCommand: "quorate member",
+};
 
 describe("the steps after a restore", () => {
   it.each([

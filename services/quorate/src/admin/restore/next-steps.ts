@@ -5,7 +5,10 @@ import type { RestoreLayout } from "./layouts";
 import type { RestoreFlags } from "./restore-flags";
 
 type Flags = Pick<RestoreFlags, "layout" | "initialCluster" | "clusterId">;
-type Members = Pick<RestoreLayout, "cluster" | "clusterId" | "members" | "memberDirectories" | "startCommand">;
+type Members = Pick<
+  RestoreLayout,
+  "cluster" | "clusterId" | "members" | "memberDirectories" | "startCommand"
+>;
 
 /**
  * Returns the instructions for starting the restored cluster.

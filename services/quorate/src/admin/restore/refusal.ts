@@ -40,7 +40,9 @@ export function withPointFlags(plan: RestorePlan): string {
   const { history, target } = requestForPlan(plan);
   return commandWith(
     POINT_FLAGS,
-    history === undefined ? ["--backup", target.backup] : ["--history", history, "--to-revision", `${target.revision}`],
+    history === undefined
+      ? ["--backup", target.backup]
+      : ["--history", history, "--to-revision", `${target.revision}`],
   );
 }
 
@@ -76,7 +78,11 @@ export function toAlternative(plan: RestorePlan, buildCommand: CommandBuilder): 
   };
 }
 
-export function restoreRefusalError(reason: string, choices: readonly RestoreAlternative[], cause?: unknown): CommandError {
+export function restoreRefusalError(
+  reason: string,
+  choices: readonly RestoreAlternative[],
+  cause?: unknown,
+): CommandError {
   const lines = choices.flatMap(({ description, command }) => [`To take ${description}:`, `  ${command}`]);
   const first = `${reason}. Nothing was changed.${choices.length > 0 ? "" : " No state can be restored."}`;
   return new CommandError([first, ...lines], 1, { cause });

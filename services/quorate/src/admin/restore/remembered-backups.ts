@@ -16,11 +16,19 @@ export async function findRememberedBackups(
   { status, cluster }: { readonly status?: AgentStatus | undefined; readonly cluster?: string } = {},
 ): Promise<RememberedBackup[]> {
   const address = await resolveStoreAddress(target, s3Files);
-  return rememberedBackupsAt(address, readRecordedBackups(dataDir ?? readableMember()?.dataDir), status, cluster);
+  return rememberedBackupsAt(
+    address,
+    readRecordedBackups(dataDir ?? readableMember()?.dataDir),
+    status,
+    cluster,
+  );
 }
 
 /** Keeps only the backups of one cluster. Several clusters may share a target. */
-export function filterByCluster(remembered: readonly RememberedBackup[] = [], name: string): RememberedBackup[] {
+export function filterByCluster(
+  remembered: readonly RememberedBackup[] = [],
+  name: string,
+): RememberedBackup[] {
   return remembered.filter(({ cluster = name }) => cluster === name);
 }
 

@@ -21,7 +21,13 @@ import {
 import { completeRestoreFlags, withMembers, type GivenRestoreFlags } from "./missing-flags";
 import { nextSteps } from "./next-steps";
 import { chooseLayout, resolveMemberDirectories } from "./layouts";
-import { parseBumpRevision, HISTORY_HELP, jumpsByClock, parseRestoreTarget, type RestoreFlags } from "./restore-flags";
+import {
+  parseBumpRevision,
+  HISTORY_HELP,
+  jumpsByClock,
+  parseRestoreTarget,
+  type RestoreFlags,
+} from "./restore-flags";
 import type { OpenRestorePoint } from "./restore-point";
 import { restoredClusterId } from "./restored-id";
 import { restoredAccess } from "./restored-access";
@@ -92,8 +98,11 @@ export function restoreCommand(): Command {
       "keep the revision and the history, to look at old data; revisions that clients have seen are used again",
     )
     .action(async (givenFlags: GivenRestoreFlags) => {
-      const member = givenFlags.from === undefined && givenFlags.layout === "member" ? installedMember() : undefined;
-      const flags = completeRestoreFlags(member === undefined ? givenFlags : withInstalledDefaults(givenFlags, member));
+      const member =
+        givenFlags.from === undefined && givenFlags.layout === "member" ? installedMember() : undefined;
+      const flags = completeRestoreFlags(
+        member === undefined ? givenFlags : withInstalledDefaults(givenFlags, member),
+      );
       const dataDir = resolve(flags.dataDir);
       await withRestoreErrors(dataDir, () => restore({ ...flags, dataDir }, member));
     });
@@ -172,7 +181,9 @@ function restoreSummary(
   const newest = position.revision;
   const { chain, revision, time } = point;
   const continuation =
-    newest === revision ? "" : `The cluster continues at revision ${newest}. All earlier ones are compacted.\n`;
+    newest === revision
+      ? ""
+      : `The cluster continues at revision ${newest}. All earlier ones are compacted.\n`;
   const bumped = jumpsByClock(flags)
     ? "At the first start the revision jumps, and all earlier ones are compacted. To read the old history, restore with --keep-revisions.\n"
     : continuation;

@@ -63,7 +63,10 @@ export interface OpenRestorePoint extends ResolvedRestorePoint, AsyncDisposable 
  *
  * @throws The errors of {@link findRestorePoint}.
  */
-export async function openRestorePoint(choice: BackupChoice, chooseHistory?: HistoryChooser): Promise<OpenRestorePoint> {
+export async function openRestorePoint(
+  choice: BackupChoice,
+  chooseHistory?: HistoryChooser,
+): Promise<OpenRestorePoint> {
   const { encryptionKeyFile } = choice;
   parseRestoreTarget(choice);
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
@@ -122,7 +125,10 @@ export async function findRestorePoint(
     process.stderr.write(
       `The target has ${histories.length} histories of this name. Reading ${plan.history.id}.\n`,
     );
-  for (const warning of laterRevisionsWarning(plan.point, choice.asOf === undefined ? "--to-revision" : "--as-of"))
+  for (const warning of laterRevisionsWarning(
+    plan.point,
+    choice.asOf === undefined ? "--to-revision" : "--as-of",
+  ))
     process.stderr.write(`${warning}\n`);
   const stateOf = ({ point }: RestorePlan): RestoreInput => ({
     backups: readChain(repository, point),

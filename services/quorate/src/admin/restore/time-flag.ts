@@ -31,9 +31,7 @@ export function withAbsoluteTimes(args: readonly string[], now = STARTED_AT): st
     const [, flag = "", text] = /^(--(?:to-time|as-of)=)(.*)$/s.exec(arg) ?? [];
     const value = text ?? (["--to-time", "--as-of"].includes(args[index - 1]!) ? arg : "");
     const seconds = parseAgeSeconds(value);
-    return seconds === undefined
-      ? arg
-      : `${flag}${new Date(Math.round(now - seconds * 1000)).toISOString()}`;
+    return seconds === undefined ? arg : `${flag}${new Date(Math.round(now - seconds * 1000)).toISOString()}`;
   });
 }
 

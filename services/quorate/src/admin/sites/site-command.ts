@@ -94,7 +94,8 @@ async function awaitVotes(move: SiteMove, flags: SiteFlags): Promise<void> {
     }
     if (!hasServed) printLines(flags, `Site ${move.site} serves, at revision ${progress.revision}.`);
     hasServed = true;
-    if (progress.waiting.length === 0) return printLines(flags, `Done. The voters are ${progress.voters.join(", ")}.`);
+    if (progress.waiting.length === 0)
+      return printLines(flags, `Done. The voters are ${progress.voters.join(", ")}.`);
     obstacle = `these members have no vote yet: ${progress.waiting.join(", ")}`;
   }
   throw new CommandError(

@@ -22,7 +22,8 @@ export function mayRepeatRun(old: Uint8Array, time: number, deleted?: Uint8Array
   const earliestStart = time - Number(valueAt(spec, "startingDeadlineSeconds") ?? Infinity) * 1000;
   const timeZone = textAt(spec, "timeZone");
   // Without a time zone, a CronJob uses that of kube-controller-manager: UTC in a container, and otherwise most likely this machine's.
-  const zones = timeZone === undefined ? ["UTC", new Intl.DateTimeFormat().resolvedOptions().timeZone] : [timeZone];
+  const zones =
+    timeZone === undefined ? ["UTC", new Intl.DateTimeFormat().resolvedOptions().timeZone] : [timeZone];
   try {
     return zones.some((zone) => {
       const schedule = cronSchedule(textAt(spec, "schedule") ?? "", zone);

@@ -79,14 +79,20 @@ export function kubernetesObjectOf(
     owners,
     isBeingDeleted: textAt(json, "metadata", "deletionTimestamp") !== undefined,
     listsPods:
-      path === "endpointslices" ? owners.length > 0 : path === "services/endpoints" && isControllerManaged(json),
+      path === "endpointslices"
+        ? owners.length > 0
+        : path === "services/endpoints" && isControllerManaged(json),
     binding: bindingOf(path, json),
     addresses: path === "services/specs" ? addressesOf(valueAt(json, "spec")) : [],
     isUnfinished: path === "jobs" ? !hasEnded(json) : path === "pods" && (isEncrypted || isStillToRun(json)),
   };
 }
 
-function ownersOf({ prefix, namespace: ownNamespace }: RegistryKey, path: string, json: Json | undefined): ObjectOwner[] {
+function ownersOf(
+  { prefix, namespace: ownNamespace }: RegistryKey,
+  path: string,
+  json: Json | undefined,
+): ObjectOwner[] {
   const ownerOf = (reference: Json, apiVersion: string, kind: string): ObjectOwner => {
     const stored = storedResourceOf(apiVersion, kind);
     const resources = stored ? [stored] : [`${apiVersion.split("/")[0]}/${pluralOf(kind)}`, pluralOf(kind)];
@@ -95,7 +101,9 @@ function ownersOf({ prefix, namespace: ownNamespace }: RegistryKey, path: string
     const names = namespace === undefined ? [name] : [`${namespace}/${name}`, name];
     return {
       uid: textAt(reference, "uid"),
-      keys: resources.flatMap((resource) => names.map((qualifiedName) => `${prefix}${resource}/${qualifiedName}`)),
+      keys: resources.flatMap((resource) =>
+        names.map((qualifiedName) => `${prefix}${resource}/${qualifiedName}`),
+      ),
       isBuiltIn: stored !== undefined,
       isController: valueAt(reference, "controller") === true,
     };

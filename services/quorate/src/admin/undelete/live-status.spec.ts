@@ -69,7 +69,9 @@ describe("the live status", () => {
     await fc.assert(
       fc.property(parts, parts, (past, live) => {
         const spliced = withLiveStatus(encoded(past), encoded(live))!;
-        expect(decodeObject(spliced)).toEqual(decodeObject(encoded({ spec: past.spec, status: live.status })));
+        expect(decodeObject(spliced)).toEqual(
+          decodeObject(encoded({ spec: past.spec, status: live.status })),
+        );
       }),
     );
   });

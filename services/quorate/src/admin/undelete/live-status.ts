@@ -37,7 +37,9 @@ export function differOnlyInStatus(a: Uint8Array, b: Uint8Array): boolean {
   });
   const first = decodeObject(a);
   const second = first && decodeObject(b);
-  return first !== undefined && second !== undefined && equalJson(withoutStatus(first), withoutStatus(second));
+  return (
+    first !== undefined && second !== undefined && equalJson(withoutStatus(first), withoutStatus(second))
+  );
 }
 
 /** Returns `past` with the status of `live`; `undefined` if one is encrypted, or their formats allow no splice. */
@@ -49,7 +51,8 @@ export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array |
   const apiVersion = textAt(current.object, "apiVersion")!;
   const hasSameFormat = old.format === current.format && textAt(old.object, "apiVersion") === apiVersion;
   const generation = Number(valueAt(current.object, "metadata", "generation") ?? 0);
-  if (hasSameFormat && old.format === "json") return spliceJson(decodeUtf8(past), decodeUtf8(live), generation);
+  if (hasSameFormat && old.format === "json")
+    return spliceJson(decodeUtf8(past), decodeUtf8(live), generation);
   const status = fieldNumberOf(apiVersion, textAt(current.object, "kind")!, "status");
   // A kind that the schema lacks has its fields by number, and any of them may be the status.
   const isUnknown = Object.keys(current.object).some((name) => name.startsWith("#"));
@@ -86,7 +89,11 @@ function fieldOf(message: Uint8Array, fieldNumber: number): Uint8Array | undefin
 }
 
 /** Replaces, adds or removes one field. All others keep their bytes and their order. */
-function withField(message: Uint8Array, fieldNumber: number, value: Uint8Array | number | undefined): Uint8Array {
+function withField(
+  message: Uint8Array,
+  fieldNumber: number,
+  value: Uint8Array | number | undefined,
+): Uint8Array {
   const old = protobufFields(message)?.find(({ number }) => number === fieldNumber);
   const writer = new Writer();
   if (typeof value === "number") writer.uint32(fieldNumber * 8 + WIRE_TYPE.varint).int64(value);

@@ -15,7 +15,8 @@ export async function requireWritableKeys(
   client: Pick<QuorateClient, "txn">,
 ): Promise<void> {
   let longest: KeyValue | undefined;
-  for (const keyValue of keyValues) if (keyValue.key.length > (longest?.key.length ?? SHORT_KEY_BYTES)) longest = keyValue;
+  for (const keyValue of keyValues)
+    if (keyValue.key.length > (longest?.key.length ?? SHORT_KEY_BYTES)) longest = keyValue;
   if (longest === undefined) return;
   try {
     await client.txn().else(operation.put(longest.key, "")).commit();

@@ -60,7 +60,9 @@ export function withOwnership(steps: readonly UndoStep[], others: OtherOwners): 
       return owner.isBuiltIn && owner.keys.every((key) => others.live.has(key)) ? false : undefined;
     const uid = kubernetesObjectOf(liveOwner, prefix)?.uid;
     if (uid !== undefined) return uid === owner.uid;
-    return liveOwner.createRevision <= others.pastRevision || others.restored.has(liveOwner.keyText) || undefined;
+    return (
+      liveOwner.createRevision <= others.pastRevision || others.restored.has(liveOwner.keyText) || undefined
+    );
   };
   const isManaged = ({ live, object }: UndoStep): boolean => {
     const { path, owners, namespace, isUnfinished } = object!;
@@ -74,7 +76,8 @@ export function withOwnership(steps: readonly UndoStep[], others: OtherOwners): 
   };
   const isOrphan = ({ action, object, liveObject }: UndoStep): boolean => {
     const ownerExists = object!.owners.map((owner) => exists(owner, object!));
-    if (action === "create") return ownerExists.length > 0 && ownerExists.every((doesExist) => doesExist === false);
+    if (action === "create")
+      return ownerExists.length > 0 && ownerExists.every((doesExist) => doesExist === false);
     // A live object is overwritten only if one of its old owners is known to exist, or if it keeps an owner that it has now.
     const keepsOwner = object!.owners.some(({ uid }) =>
       liveObject!.owners.some((owner) => owner.uid === uid),

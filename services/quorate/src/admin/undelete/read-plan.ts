@@ -5,9 +5,21 @@ import { CALL_TIMEOUT_MS, forEachConcurrently, withRetries } from "../../connect
 import { CommandError } from "../../terminal/command-error";
 import { kubernetesObjectOf, type KubernetesObject } from "./kubernetes-objects";
 import { otherOwnerKeys } from "./ownership";
-import { currentHeader, isReadable, ignoreErrorCode, versionAt, type KeySelection } from "../past/cluster-reads";
+import {
+  currentHeader,
+  isReadable,
+  ignoreErrorCode,
+  versionAt,
+  type KeySelection,
+} from "../past/cluster-reads";
 import type { PastKeys } from "../past/past-keys";
-import { encryptionKeyUsageId, planUndo, type LiveObject, type UndoContext, type UndoPlan } from "./undo-plan";
+import {
+  encryptionKeyUsageId,
+  planUndo,
+  type LiveObject,
+  type UndoContext,
+  type UndoPlan,
+} from "./undo-plan";
 import { isWrite, stepFor, type KeyVersions, type UndoRequest, type UndoStep } from "./undo-step";
 import type { ValueSpool } from "./value-spool";
 
@@ -99,7 +111,11 @@ export async function readPlan(
       const step = stepFor(versions, request);
       unmatched = unmatched.filter((start) => !versions.past.keyText.startsWith(start));
       if (versions.live !== undefined) counts.existing += 1;
-      const spooled = step && { ...step, past: spool.store(step.past), live: step.live && spool.store(step.live) };
+      const spooled = step && {
+        ...step,
+        past: spool.store(step.past),
+        live: step.live && spool.store(step.live),
+      };
       if (spooled !== undefined && spooled.writtenAt === undefined) {
         steps.push(spooled);
         counts.bytes += versions.past.value.length;
@@ -252,7 +268,9 @@ async function provenSteps(
   past: PastKeys,
   latest: number,
 ): Promise<Set<UndoStep>> {
-  const uncertain = steps.filter(({ isUncertain, live }) => isUncertain === true && live!.modRevision > latest);
+  const uncertain = steps.filter(
+    ({ isUncertain, live }) => isUncertain === true && live!.modRevision > latest,
+  );
   const byKey = new Map(uncertain.map((step) => [binaryString(step.past.key), step]));
   const proven = new Set<UndoStep>();
   if (uncertain.length === 0 || past.pagesAt === undefined) return proven;

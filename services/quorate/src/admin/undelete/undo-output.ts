@@ -54,7 +54,8 @@ export function renderPlan(
   const { name, deletions } = view;
   const isList = name === undefined;
   // Recreated objects are listed last, apart from the others.
-  const sortGroup = ({ isRecreated: isAnew, object }: UndoStep): number => Number(isAnew === true && object !== undefined);
+  const sortGroup = ({ isRecreated: isAnew, object }: UndoStep): number =>
+    Number(isAnew === true && object !== undefined);
   const rows = isList ? steps.filter(isWrite) : steps.toSorted((a, b) => sortGroup(a) - sortGroup(b));
   const deletionOf = ({ past }: UndoStep) =>
     deletions?.get(binaryString(past.key)) ?? { revision: pastRevision, time: undefined };
@@ -166,7 +167,9 @@ export function planSummaryLines(plan: DetailedUndoPlan, { source }: PastKeys, {
   const writes = [...creates, ...overwrites];
   const recreated = overwrites.filter(({ isRecreated: isAnew }) => isAnew);
   const beingDeleted = writes.filter(({ object }) => object?.isBeingDeleted);
-  const lines = Object.entries(SKIP_TEXTS).flatMap(([action, text]) => summaryLine(stepsWith(action as UndoAction), text));
+  const lines = Object.entries(SKIP_TEXTS).flatMap(([action, text]) =>
+    summaryLine(stepsWith(action as UndoAction), text),
+  );
   if (name !== undefined)
     lines.unshift(
       `Back to revision ${pastRevision}, from the ${source}: ${keyCountText(creates.length)} to create, ${overwrites.length} to overwrite, ${unchanged} unchanged.`,

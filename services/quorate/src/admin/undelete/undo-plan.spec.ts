@@ -4,7 +4,14 @@ import * as fc from "fast-check";
 import { kubernetesObjectOf } from "./kubernetes-objects";
 import { otherOwnerKeys } from "./ownership";
 import { describeObjectLoss } from "./result-check";
-import { isNotRestored, encryptionKeyUsageId, planUndo, unconfirmedHazards, type UndoContext, type UndoPlan } from "./undo-plan";
+import {
+  isNotRestored,
+  encryptionKeyUsageId,
+  planUndo,
+  unconfirmedHazards,
+  type UndoContext,
+  type UndoPlan,
+} from "./undo-plan";
 import { isWrite, stepFor, type KeyVersions, type UndoRequest, type UndoStep } from "./undo-step";
 
 const PAST_REVISION = 10;
@@ -328,9 +335,9 @@ describe("--yes alone is not enough", () => {
 
   it("and each confirmation lifts only its own refusal", () => {
     const plan = planOf([...DATABASE, stored("secrets/shop/s", SEALED)]);
-    expect(unconfirmedHazards(plan, ["controllers-stopped"]).map(({ confirmation }) => confirmation)).toEqual([
-      "encryption-key",
-    ]);
+    expect(unconfirmedHazards(plan, ["controllers-stopped"]).map(({ confirmation }) => confirmation)).toEqual(
+      ["encryption-key"],
+    );
     expect(unconfirmedHazards(plan, ["controllers-stopped", "encryption-key"])).toEqual([]);
   });
 });
@@ -483,7 +490,8 @@ describe("any key", () => {
       stored("plain/after", { modRevision: 13, version: 2 }),
       stored("plain/near", { modRevision: 11, version: 2 }),
     ];
-    const actions = (isUnseen: boolean) => actionsOf(past, live, { uncertainUntil: 12, isUnreviewed: isUnseen });
+    const actions = (isUnseen: boolean) =>
+      actionsOf(past, live, { uncertainUntil: 12, isUnreviewed: isUnseen });
     expect([actions(true), actions(false)]).toEqual([
       ["overwrite", "uncertain"],
       ["overwrite", "overwrite"],

@@ -70,7 +70,11 @@ export function planUndo(
   return {
     steps,
     order,
-    hazards: [...orderHazards(order), ...addressHazards(writes, context), ...encryptionKeyHazards(writes, context)],
+    hazards: [
+      ...orderHazards(order),
+      ...addressHazards(writes, context),
+      ...encryptionKeyHazards(writes, context),
+    ],
   };
 }
 
@@ -130,7 +134,9 @@ function addressHazards(
     ({ keyText, modRevision }) => modRevision > pastRevision && !restored.has(keyText),
   );
   const isHidden = services === undefined || changedServices.some(({ object }) => object.isEncrypted);
-  const unknown = serviceWrites.filter(({ object }) => isHidden || (object!.isEncrypted && changedServices.length > 0));
+  const unknown = serviceWrites.filter(
+    ({ object }) => isHidden || (object!.isEncrypted && changedServices.length > 0),
+  );
   if (unknown.length > 0)
     texts.push(
       `Another Service may have taken an address of ${listKeyNames(unknown)}, but this command can't read them all. Check that with kubectl`,
@@ -138,8 +144,13 @@ function addressHazards(
   return texts.map((text) => ({ confirmation: "address-conflict", text }));
 }
 
-function encryptionKeyHazards(writes: readonly UndoStep[], { usedEncryptionKeys: usedKeys }: UndoContext): Hazard[] {
-  const unused = writes.filter(({ object }) => object!.encryptionKey && !usedKeys.has(encryptionKeyUsageId(object)!));
+function encryptionKeyHazards(
+  writes: readonly UndoStep[],
+  { usedEncryptionKeys: usedKeys }: UndoContext,
+): Hazard[] {
+  const unused = writes.filter(
+    ({ object }) => object!.encryptionKey && !usedKeys.has(encryptionKeyUsageId(object)!),
+  );
   return [...Map.groupBy(unused, ({ object }) => encryptionKeyUsageId(object)).values()].map((steps) => {
     const { path, encryptionKey } = steps[0]!.object!;
     return {

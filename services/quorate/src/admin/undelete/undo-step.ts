@@ -101,14 +101,17 @@ export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep |
       request.onlyMissing && object === undefined && !isLockKey(past) ? "optional" : undefined;
     return { ...common, action: actionForMissing(versions, object, request), leaseNeed };
   }
-  const changedAfterPlan = live.modRevision > plannedAt && !(object && planned && hasSameContent(live, planned, object));
+  const changedAfterPlan =
+    live.modRevision > plannedAt && !(object && planned && hasSameContent(live, planned, object));
   const isRecreated = object
     ? isRecreatedObject(object, past, live, versions.first)
     : live.createRevision !== past.createRevision;
   // A restored object may have been changed by its controller since, so its last revision is not that of the undo.
   const writtenAt = object ? Math.max(live.createRevision, plannedAt + 1) : live.modRevision;
-  if (hasSameContent(live, past, object)) return changedAfterPlan ? { ...common, action: "create", writtenAt } : undefined;
-  if (object && !isRecreated && live.createRevision > plannedAt) return { ...common, action: "create", writtenAt };
+  if (hasSameContent(live, past, object))
+    return changedAfterPlan ? { ...common, action: "create", writtenAt } : undefined;
+  if (object && !isRecreated && live.createRevision > plannedAt)
+    return { ...common, action: "create", writtenAt };
 
   const liveObject = object && kubernetesObjectOf(live, object.prefix);
   const isForced = request.replaced.some((start) => past.keyText.startsWith(start));
@@ -149,7 +152,13 @@ function wouldRerun(
 }
 
 /** Returns the version that overwrites the live key, or `undefined` if the live status can't be kept. */
-export function restoredVersion({ past, live, object, liveObject, isRecreated }: UndoStep): KeyValue | undefined {
+export function restoredVersion({
+  past,
+  live,
+  object,
+  liveObject,
+  isRecreated,
+}: UndoStep): KeyValue | undefined {
   if (object === undefined || isRecreated === true || WITHOUT_STATUS.includes(object.path)) return past;
   // The phase Terminating goes with the `deletionTimestamp`. Kept without it, that phase would block the namespace for ever.
   if (object.path === "namespaces" && liveObject?.isBeingDeleted === true) return past;

@@ -120,7 +120,8 @@ class UndoWriter {
     const perKeyTxns = steps.map((step) => {
       const needed = new Set([step]);
       for (const dependant of needed)
-        for (const owner of this.order.owners.get(dependant) ?? []) if (inTransaction.has(owner)) needed.add(owner);
+        for (const owner of this.order.owners.get(dependant) ?? [])
+          if (inTransaction.has(owner)) needed.add(owner);
       const conditions = [...needed].slice(0, NESTING.conditions).map(isUnchanged);
       return operation.txn({ conditions, then: [put(step)], otherwise: [] });
     });
@@ -166,7 +167,11 @@ class UndoWriter {
 
   /** Updates a step if only the live object's status has changed, and returns true if it did. The status of a failing workload changes all the time, and that must not block its undo. */
   #tryRefreshStatus(step: UndoStep, current: KeyValue): boolean {
-    if (step.object === undefined || step.live === undefined || !hasSameContent(current, step.live, step.object))
+    if (
+      step.object === undefined ||
+      step.live === undefined ||
+      !hasSameContent(current, step.live, step.object)
+    )
       return false;
     const past = restoredVersion({ ...step, live: current });
     if (past !== undefined) this.#refreshed.set(step, { ...step, past, live: current });

@@ -82,7 +82,8 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
       rerun,
       clusterId: (await currentHeader(selection, client)).clusterId,
     };
-    const earlierPlan = planRequest && flags.plan !== undefined ? parsePlanName(flags.plan, planRequest) : undefined;
+    const earlierPlan =
+      planRequest && flags.plan !== undefined ? parsePlanName(flags.plan, planRequest) : undefined;
     const pastSelection = { flags, selection, namespace, snapshot, moment, earlierPlan };
     const past = await readPast(pastSelection, client, cluster);
     const request = {
@@ -104,13 +105,18 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
     await printChunks(renderPlan(plan, view));
     if (format !== "json") await printChunks(renderDifferences(plan.steps, view), process.stderr);
     const warnings = namespace ? await namespaceWarnings(namespace, plan.steps, client) : [];
-    for (const line of [...past.warnings, ...planSummaryLines(plan, past, view), ...warnings]) printToStderr(line);
+    for (const line of [...past.warnings, ...planSummaryLines(plan, past, view), ...warnings])
+      printToStderr(line);
     if (flags.yes === true) await carryOutAndCheck(plan, past, name, flags, client);
     else printNextSteps(plan, past, name, flags);
   });
 }
 
-async function readPast(pastSelection: PastSelection, client: QuorateClient, cluster: string | undefined): Promise<PastKeys> {
+async function readPast(
+  pastSelection: PastSelection,
+  client: QuorateClient,
+  cluster: string | undefined,
+): Promise<PastKeys> {
   const { flags, selection, snapshot, moment, earlierPlan: earlier } = pastSelection;
   const findBackups = (reason: string): Promise<BackupChoice> => findBackupsToRead(flags, cluster, reason);
   if (moment === undefined) {
@@ -125,11 +131,17 @@ async function readPast(pastSelection: PastSelection, client: QuorateClient, clu
         "etcd doesn't record when a revision was written. With a snapshot, leave --as-of out, or give a revision.",
       );
     await requireOwnSnapshot(snapshot, selection, client, pastSelection.namespace?.prefix);
-    return { source: "snapshot", pages: snapshot.pagesAt(moment.revision, selection), warnings: [], gaps: [] };
+    return {
+      source: "snapshot",
+      pages: snapshot.pagesAt(moment.revision, selection),
+      warnings: [],
+      gaps: [],
+    };
   }
   if ("time" in moment) printToStderr(`Going back to ${timeText(moment.time)}.`);
   const request = {
-    moment: earlier?.source === "history" && !earlier.isUnreviewed ? { revision: earlier.pastRevision } : moment,
+    moment:
+      earlier?.source === "history" && !earlier.isUnreviewed ? { revision: earlier.pastRevision } : moment,
     selection,
     hasBackups: flags.from !== undefined,
     needsBackups: earlier?.source === "backups" || (flags.clusterOf ?? flags.history) !== undefined,
@@ -143,7 +155,11 @@ async function readPast(pastSelection: PastSelection, client: QuorateClient, clu
  *
  * @throws {CommandError} A key, prefix or plan that the user has given matches nothing.
  */
-function requireMatches(plan: DetailedUndoPlan, past: PastKeys, { flags, namespace, earlierPlan: earlier }: PastSelection): void {
+function requireMatches(
+  plan: DetailedUndoPlan,
+  past: PastKeys,
+  { flags, namespace, earlierPlan: earlier }: PastSelection,
+): void {
   const { pastRevision, steps, unchanged, unmatched } = plan;
   if (earlier !== undefined && pastRevision !== earlier.pastRevision)
     throw new CommandError(
@@ -162,7 +178,12 @@ function requireMatches(plan: DetailedUndoPlan, past: PastKeys, { flags, namespa
 }
 
 /** Ends a dry run by printing the flags that carry the plan out. */
-function printNextSteps(plan: DetailedUndoPlan, past: PastKeys, name: string | undefined, flags: UndoFlags): void {
+function printNextSteps(
+  plan: DetailedUndoPlan,
+  past: PastKeys,
+  name: string | undefined,
+  flags: UndoFlags,
+): void {
   const writes = plan.steps.filter(isWrite).length;
   const yesFlags = ["--yes", ...confirmFlags(plan, flags)].join(" ");
   for (const line of past.gaps) printToStderr(line);
@@ -174,11 +195,15 @@ function printNextSteps(plan: DetailedUndoPlan, past: PastKeys, name: string | u
         : "No deleted key can come back.",
     );
   else if (writes > 0)
-    printToStderr(`Keys that change from now on are left alone if you carry out this plan with: ${yesFlags} --plan ${name}`);
+    printToStderr(
+      `Keys that change from now on are left alone if you carry out this plan with: ${yesFlags} --plan ${name}`,
+    );
 }
 
 function confirmFlags(plan: DetailedUndoPlan, flags: UndoFlags): string[] {
-  return confirmationsOf(unconfirmedHazards(plan, flags.confirm)).map((confirmation) => `--confirm ${confirmation}`);
+  return confirmationsOf(unconfirmedHazards(plan, flags.confirm)).map(
+    (confirmation) => `--confirm ${confirmation}`,
+  );
 }
 
 /**
@@ -247,8 +272,15 @@ function failureText(steps: readonly UndoStep[]): string {
  * @param retryHint The text that names the flag for running the command again.
  * @throws {QuorateError} The cluster has failed, perhaps after some of the writes.
  */
-async function write({ order }: DetailedUndoPlan, retryHint: string, client: QuorateClient): Promise<UndoStep[]> {
-  const slowWriteTimer = setTimeout(() => printToStderr("The cluster is slow to answer. Still trying ..."), SLOW_WRITE_MS);
+async function write(
+  { order }: DetailedUndoPlan,
+  retryHint: string,
+  client: QuorateClient,
+): Promise<UndoStep[]> {
+  const slowWriteTimer = setTimeout(
+    () => printToStderr("The cluster is slow to answer. Still trying ..."),
+    SLOW_WRITE_MS,
+  );
   const line = new ProgressLine(process.stderr);
   const total = order.stages.flat(2).length;
   const progress = (keys: number): void => {
@@ -262,7 +294,9 @@ async function write({ order }: DetailedUndoPlan, retryHint: string, client: Quo
       error instanceof QuorateError && error.code === "PERMISSION_DENIED"
         ? " as a user who may write them"
         : "";
-    printToStderr(`Some keys may be back already. To finish, repeat the command${userHint}${retryHint || "."}`);
+    printToStderr(
+      `Some keys may be back already. To finish, repeat the command${userHint}${retryHint || "."}`,
+    );
     throw error;
   } finally {
     clearTimeout(slowWriteTimer);

@@ -73,7 +73,9 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   const staged: (UndoStep[][] | undefined)[] = [];
   for (const members of families) {
     const others = members.filter((step) => !lastSteps.has(step));
-    const byStage = Map.groupBy(others, (step) => (isInMissingNamespace(step) ? Math.max(depths.get(step)! - 1, 0) : 0));
+    const byStage = Map.groupBy(others, (step) =>
+      isInMissingNamespace(step) ? Math.max(depths.get(step)! - 1, 0) : 0,
+    );
     for (const [stage, group] of byStage) (staged[stage] ??= []).push(group);
   }
   const [first = [], ...later] = Array.from(staged, (groups = []) => packTransactions(groups, NESTED_LIMIT));
@@ -84,14 +86,21 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   const owning = new Set([...owners.values()].flat());
   const isFlat = first.length <= 1 && !depths.values().some((depth) => depth > 0);
   const isSafeSecret = (step: UndoStep): boolean =>
-    step.object!.path === "secrets" && !owning.has(step) && (isInMissingNamespace(step) ? final.length === 1 : isFlat);
+    step.object!.path === "secrets" &&
+    !owning.has(step) &&
+    (isInMissingNamespace(step) ? final.length === 1 : isFlat);
   return {
-    stages: [[...packTransactions(plain, FLAT_LIMIT), ...first], ...later, final].filter((stage) => stage.length > 0),
+    stages: [[...packTransactions(plain, FLAT_LIMIT), ...first], ...later, final].filter(
+      (stage) => stage.length > 0,
+    ),
     owners,
     unsafe: {
       encrypted: encrypted.filter((step) => mayNeedOwner(step) && !isSafeSecret(step)),
       tooLarge: families
-        .filter((members) => !members.every(isInMissingNamespace) && packTransactions([members], NESTED_LIMIT).length > 1)
+        .filter(
+          (members) =>
+            !members.every(isInMissingNamespace) && packTransactions([members], NESTED_LIMIT).length > 1,
+        )
         .flat(),
       chained: objects.filter((step) => !isInMissingNamespace(step) && depths.get(step)! > 1),
     },
@@ -116,7 +125,8 @@ function familiesOf(objects: readonly UndoStep[], owners: ReadonlyMap<UndoStep, 
     parents.set(step, root);
     return root;
   };
-  for (const step of objects) for (const owner of owners.get(step)!) parents.set(findRoot(step), findRoot(owner));
+  for (const step of objects)
+    for (const owner of owners.get(step)!) parents.set(findRoot(step), findRoot(owner));
   const sorted: UndoStep[] = [];
   const visited = new Set<UndoStep>();
   const visit = (step: UndoStep): void => {

@@ -40,7 +40,11 @@ export function authCommand(): Command {
  *
  * @param successMessage Printed in every format, as etcdctl does.
  */
-function changeCommand(name: string, successMessage: string, change: (auth: ClusterAuth) => Promise<unknown>): Command {
+function changeCommand(
+  name: string,
+  successMessage: string,
+  change: (auth: ClusterAuth) => Promise<unknown>,
+): Command {
   return clusterCommand(name).action(async (flags: OutputFlags) => {
     await withClient(flags, ({ auth }) => change(auth));
     process.stdout.write(`${successMessage}\n`);

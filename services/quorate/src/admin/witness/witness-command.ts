@@ -35,7 +35,9 @@ export function witnessCommand(): Command {
           .description("test a store with all voters, and set the witness or move it there")
           .argument("<address>", "s3://BUCKET/PREFIX or file:///DIRECTORY, as the members reach it")
           .action((address: string, flags: OutputFlags) =>
-            changeWitness(flags, ({ membership }, timeoutMs) => membership.setWitness(address, { timeoutMs })),
+            changeWitness(flags, ({ membership }, timeoutMs) =>
+              membership.setWitness(address, { timeoutMs }),
+            ),
           ),
       )
       .addCommand(

@@ -134,7 +134,10 @@ describe("--force-new-cluster", () => {
     expect(survivor.anchored).toMatchObject({ clusterId: NEW.clusterId, last: { term: 7, index: 4 } });
     expect(incarnation).toBeGreaterThanOrEqual(7); // other members must never see a lower number
     const decision = await survivor.start();
-    expect(decision).toMatchObject({ hardState: { term: 7, vote: SELF, commit: 4 }, repairTarget: undefined });
+    expect(decision).toMatchObject({
+      hardState: { term: 7, vote: SELF, commit: 4 },
+      repairTarget: undefined,
+    });
     expect(decision.incarnation).toBeGreaterThan(incarnation);
   });
 

@@ -51,7 +51,8 @@ export async function forceNewCluster(
       clusterName: cluster,
       member: self,
       keepRevisions: options.keepRevisions,
-      updatesPeerUrls: options.isInMember === true && forceReplacesPeerUrls(self, membership.members, isRenamed),
+      updatesPeerUrls:
+        options.isInMember === true && forceReplacesPeerUrls(self, membership.members, isRenamed),
       tokenKey: auth.isEnabled ? generateTokenKey() : undefined,
     },
   );

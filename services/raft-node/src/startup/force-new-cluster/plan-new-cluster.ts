@@ -95,7 +95,8 @@ export function planNewCluster(
       entryAfter(newClusterEntry, "configuration", encodeMembershipEntry({ changeId: 0n, change: update })),
     );
   }
-  if (tokenKey !== undefined) entries.push(entryAfter(entries.at(-1)!, "command", encodeTokenKeyCommand(tokenKey)));
+  if (tokenKey !== undefined)
+    entries.push(entryAfter(entries.at(-1)!, "command", encodeTokenKeyCommand(tokenKey)));
   return {
     kind: "due",
     identity: { ...identity, clusterId, clusterName, refoundedFrom: identity.clusterId },

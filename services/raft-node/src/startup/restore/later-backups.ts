@@ -12,7 +12,12 @@ import {
   type RestoreRequest,
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
-import { areAllBackupsIgnored, type QueryResponses, type Flags, type ListedBackups } from "@quorate/lifecycle";
+import {
+  areAllBackupsIgnored,
+  type QueryResponses,
+  type Flags,
+  type ListedBackups,
+} from "@quorate/lifecycle";
 import { findLastBackup } from "./last-backup";
 import { openBackup, type BackupLocation } from "./open-backup";
 
@@ -50,7 +55,8 @@ export async function checkInitialPlan(
     if (error instanceof NoSuchBackupError) return error;
     throw error;
   });
-  if (areAllBackupsIgnored({ kind: "listed", last, listedAt: Date.now() }, ignoreBackupsUntil)) return "allowed";
+  if (areAllBackupsIgnored({ kind: "listed", last, listedAt: Date.now() }, ignoreBackupsUntil))
+    return "allowed";
   const refusal = { kind: "old-initial-backup", backupId: listedIdOf(plan.point), last: last! } as const;
   if (newest instanceof NoSuchBackupError) return { ...refusal, doubt: newest.message };
   return isSameState(newest.plan, plan) ? "allowed" : { ...refusal, newest: listedIdOf(newest.plan.point) };
@@ -58,8 +64,6 @@ export async function checkInitialPlan(
 
 function isSameState(a: RestorePlan, b: RestorePlan): boolean {
   return (
-    a.history.id === b.history.id &&
-    a.point.revision === b.point.revision &&
-    a.point.index === b.point.index
+    a.history.id === b.history.id && a.point.revision === b.point.revision && a.point.index === b.point.index
   );
 }

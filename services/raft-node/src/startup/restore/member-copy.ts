@@ -180,7 +180,8 @@ function findWritesSinceFork(fork: LogEnd, log: LogStorage): SinceFork {
       if (compareLogEnds(entry, fork) <= 0) return { lacksFork, writes, lastWrite };
       for (const { kind } of decodeCommittedEntry(entry).commands.filter(isClientWrite)) {
         lastWrite ??= { term: entry.term, index: entry.index };
-        if (KINDS_WITHOUT_REVISION.includes(kind)) return { lacksFork, writes: "without-revision", lastWrite };
+        if (KINDS_WITHOUT_REVISION.includes(kind))
+          return { lacksFork, writes: "without-revision", lastWrite };
         writes = "with-revisions";
       }
     }

@@ -76,7 +76,8 @@ async function findBackup(id: string, store: BlobStore, key: BackupKey | undefin
       if (isListed || candidate.point.id === id) return candidate;
       possibleMatches.push(candidate);
     } catch (error) {
-      if (isListed || !(error instanceof NoSuchBackupError) || error instanceof HistoryChoiceError) throw error;
+      if (isListed || !(error instanceof NoSuchBackupError) || error instanceof HistoryChoiceError)
+        throw error;
     }
     const last = [...chainLinksById(manifests).keys()].at(-1);
     if (last !== undefined) newest.push(`The newest one of ${cluster} is ${last}.`);
